@@ -12,7 +12,7 @@ use storage::repair::{BadSectors, Loss, Survey, was_truncated_since};
 use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
 use crate::disks::set_aside::{self, SetAside};
-use crate::disks::{data_directory, directory_epochs, incomplete, moved_logs, partition_directories};
+use crate::disks::{data_directory, directory_epochs, incomplete, log_repair, moved_logs, partition_directories};
 use crate::replication::high_watermarks;
 
 /// A node's copy of the metadata. Its last records may not be committed, and the cluster may have gone on since.
@@ -112,6 +112,16 @@ pub struct Forecast {
     pub incomplete: Vec<String>,
     /// The synced records that are lost, by the name of their log.
     pub losses: BTreeMap<String, Vec<Loss>>,
+    /// For each of those logs: the end of its records in the object store.
+    uploaded_ends: BTreeMap<String, Offset>,
+}
+
+impl Forecast {
+    /// A sentence for each loss of this log.
+    pub fn describe_losses(&self, name: &str) -> Vec<String> {
+        let uploaded_end = self.uploaded_ends.get(name).copied().unwrap_or_default();
+        self.losses.get(name).into_iter().flatten().map(|loss| log_repair::describe(loss, uploaded_end)).collect()
+    }
 }
 
 /// Reads the journal and every log in full, with the code that a start and a repair use.
@@ -159,7 +169,10 @@ pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &st
             let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
             Vec::from_iter(survey.losses().into_iter().filter(|loss| !is_deleted(loss)))
         });
-        forecast.losses.extend(losses.ok().filter(|losses| !losses.is_empty()).map(|losses| (name, losses)));
+        if let Some(losses) = losses.ok().filter(|losses| !losses.is_empty()) {
+            forecast.uploaded_ends.extend(id.map(|id| (name.clone(), log_repair::uploaded_end(&image, id))));
+            forecast.losses.insert(name, losses);
+        }
     }
     forecast.incomplete.sort_unstable();
     forecast.incomplete.dedup();

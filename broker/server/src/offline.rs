@@ -18,7 +18,7 @@ use crate::cluster::dialer::Dialer;
 use crate::cluster::discovery;
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair, stored};
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
-use crate::disks::log_repair::ClosedLog;
+use crate::disks::log_repair::{self, ClosedLog};
 use crate::disks::moved_logs::FORMER_LOG;
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{journal_replay, partition_directories, set_aside};
@@ -174,10 +174,13 @@ pub async fn repair_log<H: Host>(
             "this node has no partition {name}: specify TOPIC-NUMBER, such as orders-0"
         )));
     };
-    let log = ClosedLog { disk: disk.clone(), log_directory: directory.clone(), name: name.into(), topic };
+    let uploaded_end = id.map_or(Offset::ZERO, |id| log_repair::uploaded_end(&image, id));
+    let log =
+        ClosedLog { disk: disk.clone(), log_directory: directory.clone(), name: name.into(), topic, uploaded_end };
     let (path, failed) = (log.path(), |error| StorageError::of(directory, &error));
     let losses = Survey::of(&ReplayedDisk::new(disk, directory)?, &path, Offset::ZERO, BadSectors::Skip)?.losses();
-    let mut steps: Vec<String> = losses.iter().map(|loss| format!("set aside {loss}")).collect();
+    let mut steps: Vec<String> =
+        losses.iter().map(|loss| format!("set aside {}", log_repair::describe(loss, uploaded_end))).collect();
     steps.push(format!("rewrite the checkpoints of {path}"));
     let has_other_replicas = 1 < state.replicas.len();
     if has_other_replicas && !losses.is_empty() {

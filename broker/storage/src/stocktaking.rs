@@ -229,8 +229,14 @@ impl<'a> Taking<'a> {
                 Err(WalkError::Damage(error)) => Some(error.to_string()),
                 Ok(batch) => BatchHeader::verify(batch).err().map(|error| error.to_string()),
             };
-            if let Some(reason) = reason.or_else(|| self.misfit(&header, next)) {
+            let is_deleted = header.base_offset == expected
+                && expected.0.saturating_add(header.last_offset_delta.into()) < self.stock.start.0
+                && 0 <= header.last_offset_delta;
+            // No reader gets to a deleted batch, so its checksum does not matter.
+            if let Some(reason) = reason.filter(|_| !is_deleted).or_else(|| self.misfit(&header, next)) {
                 self.flaw(path.clone(), position, reason);
+                // The previous batch may have the damaged epoch, and would make every later segment seem out of order.
+                self.last_epoch = LeaderEpoch(i32::MIN);
                 break;
             }
             if position + header.size as u64 <= synced_bytes {

@@ -151,13 +151,13 @@ impl<D: Disk> Log<D> {
         (is_due || self.has_start_in_one_file()) && self.is_settled && self.may_change().is_ok()
     }
 
-    /// True if deleted records are still in the first segment, and would return if the log start offset checkpoint were
-    /// lost. Recovery notices that loss once the leader epoch checkpoint has the new start too.
+    /// True until the leader epoch checkpoint has a new log start offset too. Without that, the loss of the log start
+    /// offset checkpoint would bring deleted records back, or make deleted segments seem lost.
     fn has_start_in_one_file(&self) -> bool {
         let start_of = |epochs: &Epochs| epochs.entries().first().map(|first| first.start);
-        self.segments[0].base < self.start
-            && self.start < self.end()
-            && self.kept_epochs.as_ref().and_then(start_of) != start_of(&self.epochs)
+        let expected = start_of(&self.epochs);
+        Offset::ZERO < self.start
+            && self.kept_epochs.as_ref().is_none_or(|kept| start_of(kept) != expected)
             && !self.config.planted.has(Bug::StaleEpochCheckpoint)
     }
 

@@ -3,10 +3,11 @@
 use std::io;
 
 use host::{Disk, File};
-use model::{LeaderEpoch, Offset, TopicId};
+use model::{LeaderEpoch, Offset, PartitionId, TopicId};
+use roles::controller::Image;
 use storage::StorageError;
 use storage::inspect::LogFile;
-use storage::repair::{Survey, TornTail};
+use storage::repair::{Loss, Survey, TornTail};
 
 use super::{partition_directories, set_aside};
 
@@ -17,6 +18,21 @@ pub(crate) struct ClosedLog<D> {
     pub(crate) log_directory: String,
     pub(crate) name: String,
     pub(crate) topic: TopicId,
+    /// The object store has the records below this offset.
+    pub(crate) uploaded_end: Offset,
+}
+
+/// The end of a partition's records in the object store. Zero if it is not tiered.
+pub(crate) fn uploaded_end(image: &Image, id: PartitionId) -> Offset {
+    image.remote_logs().get(&id).filter(|remote| remote.is_enabled).map_or(Offset::ZERO, |remote| remote.end)
+}
+
+/// Says what a log has lost, and whether the object store has it.
+pub(crate) fn describe(loss: &Loss, uploaded_end: Offset) -> String {
+    if loss.offsets.is_empty() || uploaded_end <= loss.offsets.start {
+        return loss.to_string();
+    }
+    format!("{loss} from this log, but consumers get those below offset {uploaded_end} from the object store")
 }
 
 impl<D: Disk> ClosedLog<D> {
@@ -27,7 +43,9 @@ impl<D: Disk> ClosedLog<D> {
     /// Sets the damaged bytes aside, which also leaves a record of the loss, and repairs the log. If the partition has
     /// several `replicas`, the lost offsets are withheld from consumers.
     pub(crate) async fn repair(&self, survey: Survey<D>, replicas: usize) -> Result<(), StorageError> {
-        let mut findings: Vec<String> = survey.losses().iter().map(ToString::to_string).collect();
+        let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
+        let losses = survey.losses().into_iter().filter(|loss| !is_deleted(loss));
+        let mut findings: Vec<String> = losses.map(|loss| describe(&loss, self.uploaded_end)).collect();
         findings.extend(survey.has_torn_tail().then(|| "intact batches followed an incomplete write".into()));
         let reason = format!("{} was damaged: {}", self.name, findings.join("; "));
         // An earlier attempt may have failed after this step.

@@ -10,6 +10,7 @@ mod reads;
 mod time_lookup;
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -35,6 +36,8 @@ use crate::throttle::Throttle;
 /// The size of a chunk, the unit of reading and caching.
 pub(crate) const CHUNK_BYTES: usize = 2 << 20;
 
+const READS_OF_DAMAGED_OBJECT: usize = 3;
+
 /// Why records cannot be read from the store, or written to it.
 #[derive(Clone, Debug, Error)]
 pub(crate) enum RemoteError {
@@ -42,17 +45,24 @@ pub(crate) enum RemoteError {
     NoStore,
     #[error("the object store failed: {0}")]
     Unavailable(String),
-    #[error("the object store has no intact object for offset {0}")]
+    #[error(
+        "the object store has no intact object for offset {0}: restore it, or make a replica the leader that still has \
+         that offset on its disk"
+    )]
     Missing(Offset),
     #[error(
         "the object store has no intact object for the offsets {start}..{end}: restore the objects, or delete the \
          records below offset {end}"
     )]
     Gap { start: Offset, end: Offset },
-    #[error("the object {name} is damaged: restore it, or delete the records below offset {end}")]
+    #[error(
+        "the object {name} is damaged: restore it, or delete the records below offset {end}. Before you do, \
+         `broker set-aside replay --skip-damaged` can copy its intact batches to a topic"
+    )]
     Damaged { name: String, end: Offset },
     #[error(
-        "the object {0} is damaged, so its records stay on the brokers: delete it, and the leader uploads it again"
+        "the object {0} is damaged, so its records stay on the brokers: move it out of the store, and the leader \
+         uploads them again"
     )]
     Replaceable(String),
     #[error(
@@ -66,7 +76,7 @@ pub(crate) enum RemoteError {
         "the offsets from {} were uploaded after the restored backup, and the object store lacks them: \
          restore the objects, or delete the records below offset {}", .0.start, .0.end
     )]
-    Forgotten(std::ops::Range<Offset>),
+    Forgotten(Range<Offset>),
     #[error(
         "a broker outside this cluster uses the same cluster.id in the object store, so nothing is deleted there: stop \
          the clone, or give it a copy of the store"
@@ -181,20 +191,40 @@ impl<H: Host> RemoteStore<H> {
         if chunks.is_empty() { Err(self.damaged(partition, segment)) } else { Ok(chunks) }
     }
 
-    /// Reads the whole object and checks its checksums, with requests of about `bytes_max`.
+    /// Reads the whole object and checks its checksums, with requests of about `bytes_max`. Returns the offsets that
+    /// were lost before the upload.
     pub(crate) async fn verify(
         &self,
         partition: PartitionId,
         segment: &RemoteSegment,
         bytes_max: usize,
-    ) -> Result<(), RemoteError> {
+    ) -> Result<Vec<Range<Offset>>, RemoteError> {
         let (index, head) = self.index(partition, segment).await?;
-        let mut rest = &index.chunks[..];
+        let (mut rest, mut lost) = (&index.chunks[..], Vec::new());
         while let Some(first) = rest.first() {
             let count = rest.partition_point(|place| place.bytes.end - first.bytes.start <= bytes_max as u64).max(1);
-            rest = &rest[self.chunks(partition, segment, &rest[..count], &head).await?.len()..];
+            let chunks = self.chunks(partition, segment, &rest[..count], &head).await?;
+            let emptied = chunks.iter().flat_map(Chunk::batches).filter(|(header, ..)| header.is_emptied());
+            lost.extend(emptied.map(|(header, ..)| header.base_offset..header.end_offset()));
+            rest = &rest[chunks.len()..];
         }
-        Ok(())
+        Ok(lost)
+    }
+
+    /// The offsets of `segment` whose records the store cannot serve.
+    pub(crate) async fn lacking(
+        &self,
+        partition: PartitionId,
+        segment: &RemoteSegment,
+    ) -> Result<Vec<Range<Offset>>, RemoteError> {
+        // The damage may be in the transfer.
+        for _ in 0..READS_OF_DAMAGED_OBJECT {
+            match self.verify(partition, segment, CHUNK_BYTES).await {
+                Err(RemoteError::Damaged { .. }) => {}
+                result => return result,
+            }
+        }
+        Ok(Vec::from_iter([segment.base..segment.end]))
     }
 
     pub(crate) async fn chunk(

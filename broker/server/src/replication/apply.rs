@@ -34,7 +34,7 @@ impl<H: Host> ReplicaManager<H> {
         self.release_incomplete_logs(image).await;
         let gone = before.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
         let notices = !self.host.planted().has(Bug::DeletedTopicsStay);
-        self.remove_all(before, image, gone.flat_map(|topic| replicas(topic, |_| notices))).await;
+        self.remove_all(image, gone.flat_map(|topic| replicas(topic, |_| notices))).await;
         let has_same_defaults = image.has_broker_configs_of(before);
         if !has_same_defaults {
             let keeps = self.host.planted().has(Bug::ThrottleNeverLifted);
@@ -74,7 +74,7 @@ impl<H: Host> ReplicaManager<H> {
             .map(|topic| (&**topic, TopicSettings::of(image, topic, &self.config.topic_defaults)))
             .collect();
         let is_elsewhere = |state: &roles::controller::Partition| !state.replicas.contains(&self.config.node_id);
-        self.remove_all(before, image, changed.iter().flat_map(|(topic, _)| replicas(topic, is_elsewhere))).await;
+        self.remove_all(image, changed.iter().flat_map(|(topic, _)| replicas(topic, is_elsewhere))).await;
         let opened = self.open_new(before, image, &changed, is_first).await;
         self.apply_remote_logs(before, image);
         for (topic, settings) in changed {

@@ -147,7 +147,10 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
         return;
     }
     replicas.partitions().iter().for_each(|partition| checkpoints.update(partition));
-    let is_assigned = |id| image.partition(id).is_some_and(|state| state.replicas.contains(&replicas.config.node_id));
+    let is_assigned = |id| {
+        image.partition(id).is_some_and(|state| state.replicas.contains(&replicas.config.node_id))
+            || replicas.removed_logs.has(id)
+    };
     for directory in replicas.directories.online() {
         let offsets = {
             let mut known = checkpoints.known.lock();

@@ -7,9 +7,10 @@
 //!
 //! With [`VERIFY_TAG`] too, the request has a replica verify a part of its log instead, for `removed_logs`.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use client::Channel;
 use host::{Host, on_disk};
 use model::sorted::SortedMap;
@@ -26,20 +27,32 @@ use crate::disks::{partition_directories, set_aside};
 
 /// Its value is the offset below which batches are wanted (8 bytes), and the leader epoch of the first one (4).
 const COPY_TAG: i32 = 10_000;
-/// Empty in the request. In the partition's response, the offset below which the log is verified and the log end offset
-/// (8 bytes each), or nothing if the log has lost records there. Earlier releases respond without it.
+/// Its value is a [`Verification`] in the request, and a [`Verified`] in the partition's response. A broker of an earlier
+/// release responds without it.
 const VERIFY_TAG: i32 = 10_001;
 const FETCH_VERSION: i16 = 15;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 /// The most that one repair keeps in memory. A replica with more damage fetches the whole log again.
 pub(super) const REPAIR_BYTES_MAX: u64 = 64 << 20;
 
-/// What another replica has found in its log, from the requested offset on.
-pub(super) enum Verified {
-    /// The batches below `offset` are intact.
-    Below { offset: Offset, log_end: Offset },
-    /// A repair has replaced some of the next batches with empty ones.
-    Lost,
+/// What a former replica asks the leader.
+#[derive(Clone, Copy)]
+pub(crate) struct Verification {
+    pub(super) sender: BrokerId,
+    /// The sender knows the records below this offset to be committed, the last of them in this epoch.
+    pub(super) committed: (Offset, LeaderEpoch),
+}
+
+/// What the leader has found in its log, from the requested offset on.
+pub(super) struct Verified {
+    pub(super) log: Range<Offset>,
+    /// The first offset that it has not read.
+    pub(super) next: Offset,
+    /// Offsets whose records it lacks, although they were committed. May be empty.
+    pub(super) lost: Range<Offset>,
+}
+
+pub(super) enum Unverified {
     /// It has not responded, or its log is damaged or not open.
     NotNow,
     /// It runs an earlier release.
@@ -114,19 +127,21 @@ impl<'a, H: Host> Sources<'a, H> {
     }
 
     /// Has this broker verify the next part of its log.
-    pub(super) async fn verify(&mut self, broker: BrokerId, from: Offset) -> Verified {
+    pub(super) async fn verify(
+        &mut self,
+        broker: BrokerId,
+        from: Offset,
+        Verification { sender, committed: (end, epoch) }: Verification,
+    ) -> Result<Verified, Unverified> {
         let mut request = request(self.id, nothing_from(from));
-        request.unknown_tagged_fields.insert(VERIFY_TAG, Bytes::new());
+        let value = [&sender.0.to_be_bytes()[..], &end.0.to_be_bytes(), &epoch.0.to_be_bytes()].concat();
+        request.unknown_tagged_fields.insert(VERIFY_TAG, value.into());
         let is_answer = |response: &PartitionData| response.error_code != ErrorCode::KafkaStorageError.code();
-        let Some(response) = self.ask(broker, &request).await.filter(is_answer) else { return Verified::NotNow };
-        match response.unknown_tagged_fields.get(&VERIFY_TAG).map(|value| value.as_chunks().0) {
-            Some(&[offset, log_end]) => {
-                let [offset, log_end] = [offset, log_end].map(|bytes| Offset(i64::from_be_bytes(bytes)));
-                Verified::Below { offset, log_end }
-            }
-            Some(_) => Verified::Lost,
-            None => Verified::Unsupported,
-        }
+        let response = self.ask(broker, &request).await.filter(is_answer).ok_or(Unverified::NotNow)?;
+        let value = response.unknown_tagged_fields.get(&VERIFY_TAG).ok_or(Unverified::Unsupported)?;
+        let offsets: &[[u8; 8]; 5] = value.as_chunks().0.first_chunk().ok_or(Unverified::NotNow)?;
+        let [start, end, next, first_lost, lost_end] = offsets.map(|bytes| Offset(i64::from_be_bytes(bytes)));
+        Ok(Verified { log: start..end, next, lost: first_lost..lost_end })
     }
 
     async fn ask(&mut self, broker: BrokerId, request: &FetchRequest) -> Option<PartitionData> {
@@ -175,9 +190,14 @@ pub(crate) fn wanted(request: &FetchRequest) -> Option<(PartitionId, Wanted)> {
     Some((id, Wanted::new(Offset(partition.fetch_offset), Offset(below), LeaderEpoch(epoch))))
 }
 
-/// True if a request for a copy asks for a verification instead.
-pub(crate) fn wants_verification(request: &FetchRequest) -> bool {
-    request.unknown_tagged_fields.contains_key(&VERIFY_TAG)
+/// None unless a request for a copy asks for a verification instead.
+pub(crate) fn verification(request: &FetchRequest) -> Option<Verification> {
+    let mut value = request.unknown_tagged_fields.get(&VERIFY_TAG)?.clone();
+    let sender = BrokerId(value.try_get_i32().ok()?);
+    Some(Verification {
+        sender,
+        committed: (Offset(value.try_get_i64().ok()?), LeaderEpoch(value.try_get_i32().ok()?)),
+    })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -206,32 +226,44 @@ impl<H: Host> ReplicaManager<H> {
         response(id, PartitionData::default().with_records(Some(records)).with_high_watermark(high_watermark))
     }
 
-    pub(crate) async fn serve_verification(&self, id: PartitionId, from: Offset) -> FetchResponse {
+    pub(crate) async fn serve_verification(&self, id: PartitionId, from: Offset, asked: Verification) -> FetchResponse {
         let mut data = PartitionData::default();
-        match self.verify_from(id, from).await {
-            Some(value) => _ = data.unknown_tagged_fields.insert(VERIFY_TAG, value),
+        match self.verify_from(id, from, asked).await {
+            Some(Verified { log, next, lost }) => {
+                let value = [log.start, log.end, next, lost.start, lost.end].map(|one| one.0.to_be_bytes()).concat();
+                data.unknown_tagged_fields.insert(VERIFY_TAG, value.into());
+            }
             None => data.error_code = ErrorCode::KafkaStorageError.code(),
         }
         response(id, data)
     }
 
-    /// The value of [`VERIFY_TAG`]. None if the log is damaged or not open.
-    async fn verify_from(&self, id: PartitionId, from: Offset) -> Option<Bytes> {
+    /// None if the log is damaged or not open.
+    async fn verify_from(&self, id: PartitionId, from: Offset, asked: Verification) -> Option<Verified> {
         let partition = self.partition(id).filter(|open| self.is_responsive(open) && !self.failed.is_damaged(id))?;
-        let status = partition.log_status();
-        let (from, mut next) = (from.max(status.start), status.end);
-        if from < status.end {
-            let step = self.scan(&partition, from).await?;
-            if let Some((_, error)) = step.damage {
-                model::reached!("a verification for a removed replica found damage");
-                self.handle_error(id, &error.into());
-                return None;
-            }
-            next = step.next;
+        let (status, (committed, epoch)) = (partition.log_status(), asked.committed);
+        let (log, from) = (status.start..status.end, from.max(status.start));
+        // A repair would not ask a fenced sender for copies. A removed segment can be read only until this broker stops.
+        if !self.cluster.image().is_active(asked.sender) || from == log.start && partition.removed_segment().is_some() {
+            return None;
+        }
+        if partition.lacks(committed, epoch) {
+            return Some(Verified { next: from, lost: log.start..committed, log });
+        }
+        if log.end <= from {
+            return Some(Verified { next: log.end, lost: from..from, log });
+        }
+        let step = self.scan(&partition, from).await?;
+        if let Some((_, error)) = step.damage {
+            model::reached!("a verification for a removed replica found damage");
+            self.handle_error(id, &error.into());
+            return None;
         }
         // Compaction leaves empty batches too.
-        let has_lost = !partition.settings().log.cleanup_policy.compacts() && partition.has_placeholders(from..next);
-        Some(if has_lost { Bytes::new() } else { [next, status.end].map(|one| one.0.to_be_bytes()).concat().into() })
+        let is_compacted = partition.settings().log.cleanup_policy.compacts();
+        let lost = (!is_compacted).then(|| partition.first_placeholder(from..step.next)).flatten();
+        let lost = lost.unwrap_or(step.next..step.next);
+        Some(Verified { log, next: lost.end, lost })
     }
 
     fn handle_storage_error_of(&self, id: PartitionId, error: &storage::StorageError) {

@@ -20,7 +20,7 @@ use storage::repair::{LogState, Survey};
 use super::ReplicaManager;
 use super::opening::Origin;
 use super::partition::{Partition, PartitionError};
-use crate::disks::log_repair::ClosedLog;
+use crate::disks::log_repair::{ClosedLog, uploaded_end};
 use crate::topic_settings::TopicSettings;
 
 /// Each attempt may read the whole log.
@@ -182,6 +182,7 @@ impl<H: Host> ReplicaManager<H> {
 
     pub(super) fn closed_log(&self, directory: usize, id: PartitionId, topic: &str) -> ClosedLog<H::Disk> {
         let (disk, log_directory) = (self.host.disk().clone(), self.directories.path(directory).to_owned());
-        ClosedLog { disk, log_directory, name: format!("{topic}-{}", id.index), topic: id.topic }
+        let uploaded_end = uploaded_end(&self.cluster.metadata.image(), id);
+        ClosedLog { disk, log_directory, name: format!("{topic}-{}", id.index), topic: id.topic, uploaded_end }
     }
 }

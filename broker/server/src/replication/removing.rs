@@ -8,8 +8,8 @@ use host::{Host, on_disk};
 use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 
-use super::ReplicaManager;
 use super::removed_logs::RemovedLog;
+use super::{ReplicaManager, high_watermarks};
 use crate::disks::partition_directories;
 use crate::topic_settings::TopicSettings;
 
@@ -28,16 +28,15 @@ impl<H: Host> ReplicaManager<H> {
     /// Removes these replicas, several at a time.
     pub(super) async fn remove_all(
         self: &Arc<Self>,
-        before: &Image,
         image: &Image,
         replicas: impl Iterator<Item = (PartitionId, &str)>,
     ) {
-        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(before, image, id, topic)).collect();
+        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(image, id, topic)).collect();
         stream::iter(removing).buffered(LOGS_REMOVED_AT_ONCE).collect::<()>().await;
     }
 
     /// Removes a replica that is no longer assigned to this broker, and deletes its directory.
-    async fn remove(self: &Arc<Self>, before: &Image, image: &Image, id: PartitionId, topic: &str) {
+    async fn remove(self: &Arc<Self>, image: &Image, id: PartitionId, topic: &str) {
         let (replicas, name) = (self.clone(), format!("{topic}-{}", id.index));
         self.directories.forget(id);
         let was_unopened = self.unopened.lock().remove(&id);
@@ -63,9 +62,10 @@ impl<H: Host> ReplicaManager<H> {
         // The delay may have changed in the same batch of metadata.
         let settings =
             image.topics.get(&id.topic).map(|topic| TopicSettings::of(image, topic, &self.config.topic_defaults));
-        // A replica that was added has verified its copy as it fetched it.
-        let needs_verification =
-            image.partition(id).is_some() && before.partition(id).is_none_or(|state| state.adding.is_empty());
+        let needs_verification = image.partition(id).is_some();
+        if is_responsive && needs_verification {
+            self.high_watermarks.update(&partition);
+        }
         let removal = async move {
             partition.remove().await;
             replicas.host.witness(Event::ReplicaRemoved { partition: id });
@@ -98,7 +98,11 @@ impl<H: Host> ReplicaManager<H> {
         delay: Duration,
     ) {
         match id {
-            Some(id) => self.removed_logs.add(RemovedLog { id, directory, path, due: self.host.now() + delay }),
+            Some(id) => {
+                high_watermarks::load(self);
+                let committed = self.high_watermarks.kept_with_epoch(directory, id);
+                self.removed_logs.add(RemovedLog { id, directory, path, committed, due: self.host.now() + delay });
+            }
             None => self.remove_later(directory, path, delay),
         }
     }

@@ -1,5 +1,7 @@
 //! The [holes](crate::holes) of a log that is not open, and its intact batches as copies for other replicas.
 
+use std::ops::Range;
+
 use bytes::{Bytes, BytesMut};
 use host::Disk;
 use model::{EpochStart, Epochs, LeaderEpoch, Offset};
@@ -88,4 +90,40 @@ pub fn read_copy<D: Disk>(disk: &D, directory: &str, wanted: Wanted, bytes_max: 
         }
     }
     Ok(copy.freeze())
+}
+
+/// True if the log in `directory` has an intact batch with records at any of these offsets, and has not deleted it.
+///
+/// # Errors
+/// Disk errors.
+pub fn has_records<D: Disk>(disk: &D, directory: &str, offsets: Range<Offset>) -> Result<bool, StorageError> {
+    let mut survey = Survey::unread(disk, directory, BadSectors::Skip)?;
+    let (bases, from) = (survey.extent.bases.clone(), offsets.start.max(survey.extent.start));
+    let overlaps = |other: Range<Offset>| other.start.max(from) < other.end.min(offsets.end);
+    for (index, &segment) in bases.iter().enumerate() {
+        if !overlaps(segment..bases.get(index + 1).copied().unwrap_or(Offset(i64::MAX))) {
+            continue;
+        }
+        let mut reader = survey.reader(segment)?;
+        for span in survey.intact_spans(segment)?.iter().filter(|span| overlaps(span.offsets.clone())) {
+            let mut position = span.bytes.start;
+            while let Some(header) = reader.header(position)?.filter(|_| position < span.bytes.end) {
+                if !header.is_emptied() && overlaps(header.base_offset..header.end_offset()) {
+                    return Ok(true);
+                }
+                position += header.size as u64;
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// From the start of the log in `directory` to the end of its last intact batch. Reads its last segment.
+///
+/// # Errors
+/// Disk errors.
+pub fn offsets_of<D: Disk>(disk: &D, directory: &str) -> Result<Range<Offset>, StorageError> {
+    let mut survey = Survey::unread(disk, directory, BadSectors::Skip)?;
+    let (start, last) = (survey.extent.start, survey.extent.bases.last().copied().unwrap_or_default());
+    Ok(start..survey.intact_spans(last)?.last().map_or(last, |span| span.offsets.end))
 }

@@ -46,7 +46,10 @@ impl Extent {
         let mut bases: Vec<Offset> = names.iter().filter_map(|name| recovery::base_of(name)).collect();
         let start = log_start::from_text(&text(log_start::FILE_NAME)?).unwrap_or_else(|| {
             let by_epochs = epochs.as_ref().and_then(|epochs| epochs.entries().first()).map(|first| first.start);
-            let has_moved = names.iter().any(|name| name == log_start::FILE_NAME);
+            // A log whose records are all deleted has no epochs, and its recovery point is at its start.
+            let is_emptied = epochs.as_ref().is_some_and(|epochs| epochs.entries().is_empty())
+                && recovery_point.is_some_and(|point| bases.first() == Some(&point.segment));
+            let has_moved = is_emptied || names.iter().any(|name| name == log_start::FILE_NAME);
             by_epochs
                 .filter(|_| recovery_point.is_some())
                 .max(bases.first().copied().filter(|_| has_moved))

@@ -20,7 +20,7 @@ use host::{Disk, File};
 use model::sorted::{SortedMap, SortedSet};
 use model::{BatchHeader, EpochStart, Epochs, LeaderEpoch, Marker, Offset, Planted, Producers, Timestamp, patch_batch};
 
-pub use self::copies::read_copy;
+pub use self::copies::{has_records, offsets_of, read_copy};
 use self::extent::Extent;
 use self::reader::{Reader, append};
 use self::transactions::RESTORED_MARKER_TIME;

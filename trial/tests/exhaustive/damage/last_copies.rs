@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Resource, TopicPartition};
+use client::{Election, Resource, TopicPartition};
 use host::{Disk, Host};
 use model::remote::StoreSettings;
 use model::{BrokerId, Offset};
@@ -46,6 +46,11 @@ async fn damage_first_record(cluster: &Cluster, index: usize) {
     Damage::Flip(100).apply(&disk(cluster, index), FIRST_SEGMENT);
     cluster.start(index);
     cluster.world.sleep(SETTLE).await;
+}
+
+async fn start(cluster: &Cluster, index: usize) {
+    cluster.start(index);
+    cluster.world.sleep(2 * SETTLE).await;
 }
 
 async fn configure(cluster: &Cluster, settings: &'static [(&str, &str)]) {
@@ -98,9 +103,70 @@ fn a_replica_that_was_removed_while_it_was_down_keeps_what_the_other_has_lost() 
         cluster.stop(1).await;
         reassign(&cluster, &[1]).await;
         assert_eq!(read(&cluster, END).await, records(1..END));
-        cluster.start(1);
-        cluster.world.sleep(2 * SETTLE).await;
+        start(&cluster, 1).await;
         assert_eq!(copies_of_first_record(&cluster, 1), [FIRST_SEGMENT.replace("data/", "data/set-aside/1/")]);
+    });
+}
+
+#[test]
+fn a_leader_is_not_asked_to_verify_before_it_would_ask_the_removed_replica_for_copies() {
+    run(3, async |cluster| {
+        reassign(&cluster, &[1, 2]).await;
+        damage_first_record(&cluster, 0).await;
+        cluster.stop(1).await;
+        reassign(&cluster, &[1]).await;
+        start(&cluster, 1).await;
+        assert_eq!(read(&cluster, END).await, records(0..END));
+    });
+}
+
+#[test]
+fn a_move_to_a_broker_with_an_old_damaged_log_loses_nothing() {
+    run(3, async |cluster| {
+        reassign(&cluster, &[1, 2]).await;
+        cluster.stop(1).await;
+        Damage::Flip(100).apply(&disk(&cluster, 1), FIRST_SEGMENT);
+        reassign(&cluster, &[1]).await;
+        reassign(&cluster, &[2]).await;
+        start(&cluster, 1).await;
+        assert_eq!(read(&cluster, END).await, records(0..END));
+    });
+}
+
+#[test]
+fn a_removed_replica_keeps_what_an_unclean_leader_lacks_and_not_what_it_never_had() {
+    run(3, async |cluster| {
+        reassign(&cluster, &[1, 2]).await;
+        cluster.stop(1).await;
+        reassign(&cluster, &[1]).await;
+        cluster.stop(0).await;
+        Damage::RemoveAll.apply(&disk(&cluster, 0), LOG);
+        cluster.start(0);
+        start(&cluster, 1).await;
+        let elected = cluster.client(async |client| {
+            client.admin.elect_leaders(Election::Unclean, &[TopicPartition::new(TOPIC, 0)]).await.unwrap();
+        });
+        elected.await.unwrap();
+        cluster.world.sleep(SETTLE).await;
+        assert_eq!(copies_of_first_record(&cluster, 1), [FIRST_SEGMENT.replace("data/", "data/set-aside/1/")]);
+    });
+    run(3, async |cluster| {
+        reassign(&cluster, &[1]).await;
+        damage_first_record(&cluster, 0).await;
+        assert_eq!(read(&cluster, END).await, records(1..END));
+        reassign(&cluster, &[1, 2]).await;
+        reassign(&cluster, &[1]).await;
+        assert!(files::read(&disk(&cluster, 1), "data").keys().all(|path| !path.contains("orders")));
+    });
+}
+
+#[test]
+fn a_segment_that_was_removed_under_the_leader_is_no_copy() {
+    run(3, async |cluster| {
+        reassign(&cluster, &[1, 2]).await;
+        Damage::Remove.apply(&disk(&cluster, 0), FIRST_SEGMENT);
+        reassign(&cluster, &[1]).await;
+        assert_eq!(copies_of_first_record(&cluster, 1).len(), 1);
     });
 }
 
@@ -115,20 +181,41 @@ async fn first_object(client: &Client) -> String {
     format!("{path}/{}", store.list(path.clone(), String::new(), 1).await.unwrap()[0].0)
 }
 
+/// Returns its name.
+async fn damage_first_object(cluster: &Cluster) -> String {
+    let damaged = cluster.client(async |client| {
+        let (store, name) = (client.host.open_store(&StoreSettings::default()).unwrap(), first_object(&client).await);
+        let size = name.trim_end_matches(".segment").rsplit('_').next().unwrap().parse().unwrap();
+        let mut bytes = store.get(name.clone(), 0, vec![size]).await.unwrap()[0].to_vec();
+        bytes[size - 10] ^= 1;
+        store.put(name.clone(), vec![bytes.into()]).await.unwrap();
+        name
+    });
+    damaged.await.unwrap()
+}
+
+#[test]
+fn a_returning_broker_sets_aside_what_the_store_has_lost_meanwhile() {
+    for is_removed in [false, true] {
+        run(3, move |cluster| async move {
+            configure(&cluster, &[("remote.storage.enable", "true")]).await;
+            cluster.stop(2).await;
+            configure(&cluster, &[("local.retention.ms", "1000")]).await;
+            damage_first_object(&cluster).await;
+            if is_removed {
+                reassign(&cluster, &[1, 2]).await;
+            }
+            start(&cluster, 2).await;
+            assert_eq!(copies_of_first_record(&cluster, 2), [FIRST_SEGMENT.replace("data/", "data/set-aside/1/")]);
+        });
+    }
+}
+
 #[test]
 fn local_retention_keeps_the_segment_of_a_damaged_object_until_that_is_uploaded_again() {
     run(3, async |cluster| {
         configure(&cluster, &[("remote.storage.enable", "true")]).await;
-        let damaged = cluster.client(async |client| {
-            let (store, name) =
-                (client.host.open_store(&StoreSettings::default()).unwrap(), first_object(&client).await);
-            let size = name.trim_end_matches(".segment").rsplit('_').next().unwrap().parse().unwrap();
-            let mut bytes = store.get(name.clone(), 0, vec![size]).await.unwrap()[0].to_vec();
-            bytes[size - 10] ^= 1;
-            store.put(name.clone(), vec![bytes.into()]).await.unwrap();
-            name
-        });
-        let name = damaged.await.unwrap();
+        let name = damage_first_object(&cluster).await;
         configure(&cluster, &[("local.retention.ms", "1000")]).await;
         assert_eq!(copies_of_first_record(&cluster, 0), [FIRST_SEGMENT]);
 
@@ -215,6 +302,22 @@ fn deleted_records_stay_deleted_if_every_replica_loses_its_log_start_checkpoint(
             (0..3).for_each(|index| cluster.start(index));
             cluster.world.sleep(2 * SETTLE).await;
             assert_eq!(read(&cluster, END).await, records(3..END));
+        });
+    }
+}
+
+#[test]
+fn deleted_segments_are_not_lost_with_the_log_start_checkpoint() {
+    for start in [6, END] {
+        run(1, move |cluster| async move {
+            let deleted = cluster.client(async move |client| {
+                client.admin.delete_records(&TopicPartition::new(TOPIC, 0), Some(Offset(start))).await.unwrap();
+            });
+            deleted.await.unwrap();
+            cluster.world.sleep(Duration::from_secs(2)).await;
+            cluster.nodes[0].crash();
+            Damage::Remove.apply(&disk(&cluster, 0), &format!("{LOG}/log-start-offset-checkpoint"));
+            assert_eq!(inventory::forecast(&disk(&cluster, 0), "data", "data").losses, BTreeMap::new());
         });
     }
 }

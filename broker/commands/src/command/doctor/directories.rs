@@ -271,11 +271,11 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             unclean.push(directory.path.clone());
         }
         for one in directory.subdirectories.iter().filter(|one| !facts.is_foreign(one)) {
-            for loss in directory.forecast.losses.get(&one.name).into_iter().flatten() {
+            for loss in directory.forecast.describe_losses(&one.name) {
                 if one.entry == Entry::MetadataLog {
-                    metadata.push(loss.to_string());
+                    metadata.push(loss);
                 } else {
-                    logs.push(loss.to_string());
+                    logs.push(loss);
                     dumps.push(format!("broker log dump {}/{}", directory.path, one.name));
                 }
             }
@@ -301,8 +301,8 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             "damaged-log",
             "logs are damaged: some of their records cannot be read on this node",
             "check the disk. A running node copies the log from another in-sync replica when it detects the damage; \
-             if there is none, it serves the intact records, and only a backup has the others. To see \
-             what is still readable, run",
+             if there is none, it serves the intact records, and only a backup or the object store has the others. \
+             To see what is still readable, run",
         )
         .run(dumps)
         .about(logs),

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use host::{Disk, File, Host};
-use model::Offset;
 use model::sorted::SortedSet;
+use model::{LeaderEpoch, Offset};
 use storage::StorageError;
 use storage::holes::{Hole, Scan, Scanned, Wanted};
 
@@ -46,6 +46,12 @@ impl<H: Host> Partition<H> {
 
     pub(crate) fn read_copy(&self, wanted: Wanted, bytes_max: usize) -> Result<Bytes, StorageError> {
         self.lock().log.read_copy(wanted, bytes_max)
+    }
+
+    /// True if the record before `end` is not deleted, and the log lacks it or has one of another epoch there.
+    pub(crate) fn lacks(&self, end: Offset, epoch: LeaderEpoch) -> bool {
+        let log = &self.lock().log;
+        log.start() < end && (log.end() < end || log.epochs().epoch_at(end.plus(-1)) != Some(epoch))
     }
 
     /// The segment that the log appends to, if its name is gone, or belongs to a copy that lacks the latest batches.

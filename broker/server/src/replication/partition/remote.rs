@@ -301,16 +301,21 @@ impl<H: Host> Partition<H> {
         self.store.as_ref().ok_or(RemoteError::NoStore)
     }
 
-    /// True if a repair has replaced some of these records. It holds the lock for one segment at a time.
-    pub(crate) fn has_placeholders(&self, Range { mut start, end }: Range<Offset>) -> bool {
+    /// True if a repair has replaced some of these records.
+    pub(crate) fn has_placeholders(&self, offsets: Range<Offset>) -> bool {
+        self.first_placeholder(offsets).is_some()
+    }
+
+    /// The first of those. It holds the lock for one segment at a time.
+    pub(crate) fn first_placeholder(&self, Range { mut start, end }: Range<Offset>) -> Option<Range<Offset>> {
         loop {
             let log = &self.lock().log;
             start = start.max(log.start());
             if end.min(log.end()) <= start {
-                return false;
+                return None;
             }
-            if log.first_gap(start, end, usize::MAX).is_some() {
-                return true;
+            if let Some(gap) = log.first_gap(start, end, usize::MAX) {
+                return Some(gap);
             }
             start = log.end_of_segment(start);
         }

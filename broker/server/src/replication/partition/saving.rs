@@ -4,6 +4,7 @@
 //! fetching while it copies. It then fetches again, gets the same diverging epoch, and truncates. If the copy fails,
 //! the log stays as it is.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -114,6 +115,12 @@ impl<H: Host> Partition<H> {
         replicas.handle_storage_error(self.directory(), self.id, &error);
         self.host.sleep(BACKOFF).await;
         Saving::Idle
+    }
+
+    /// Copies these records to `directory`. False if the leader changed meanwhile.
+    pub(crate) async fn copy_to(&self, offsets: Range<Offset>, directory: &str) -> Result<bool, StorageError> {
+        let leader_epoch = self.lock().replica.leader_epoch();
+        self.copy(Tail { leader_epoch, from: offsets.start, end: offsets.end }, directory).await
     }
 
     /// Copies the batches into segment files that end where those of the log do. False if the leader changed meanwhile.

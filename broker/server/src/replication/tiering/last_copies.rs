@@ -1,22 +1,97 @@
-//! A leader deletes the copy in one tier only after it has read the copy in the other.
+//! The copy in one tier is deleted only after the copy in the other has been read.
 
 use std::ops::Range;
 
 use host::{Disk, File, Host};
 use model::Offset;
 use model::remote::RemoteLog;
+use roles::replica::Refusal;
 use storage::{Retention, StorageError};
 
 use super::leader::{Leader, UPLOADS_MAX};
 use super::{Tiering, TieringError};
 use crate::disks::set_aside;
 use crate::remote::RemoteError;
-use crate::replication::partition::PartitionError;
+use crate::replication::partition::{Partition, PartitionError};
+
+/// A follower relies on its leader having just read the objects. It reads them itself after it has been away.
+#[derive(Default)]
+pub(super) struct MissedDeletions {
+    /// Where its leader's local log began when it came back. None until its first deletion.
+    end: Option<Offset>,
+    read_to: Offset,
+}
+
+impl<H: Host> Tiering<H> {
+    /// Called before a follower deletes its records below `end`. Sets aside those that the store cannot serve.
+    pub(super) async fn save_what_the_store_lacks(
+        &self,
+        partition: &Partition<H>,
+        end: Offset,
+        missed: &mut MissedDeletions,
+    ) -> Result<(), TieringError> {
+        let (id, log, replicas) = (partition.id, partition.remote().unwrap_or_default(), &self.replicas);
+        let from = partition.local_start().max(log.start);
+        let image = replicas.cluster.image();
+        let is_in_sync = image.partition(id).is_some_and(|state| state.in_sync.contains(&replicas.config.node_id));
+        if from < end && (missed.end.is_none() || !is_in_sync) {
+            missed.end = Some(end);
+        }
+        let unread = from.max(missed.read_to)..missed.end.unwrap_or_default().min(end);
+        if unread.is_empty() {
+            return Ok(());
+        }
+        self.check_store().await?;
+        let mut cover = self.store.cover(id, &log, unread);
+        while let Some((segment, offsets)) = cover.next().await? {
+            let lacking = self.store.lacking(id, &segment).await?.into_iter();
+            let mut own = lacking.map(|lost| lost.start.max(offsets.start)..lost.end.min(offsets.end));
+            if own.any(|lost| !lost.is_empty() && partition.first_placeholder(lost.clone()) != Some(lost)) {
+                let why = |name: &str| format!("the object store lacks records of {name} that this follower still had");
+                let copied = offsets.clone();
+                let copy = |directory: String| async move {
+                    let is_whole = partition.copy_to(copied, &directory).await.map_err(PartitionError::from)?;
+                    if is_whole { Ok(()) } else { Err(Refusal::OffsetOutOfRange.into()) }
+                };
+                self.set_copies_aside(partition, offsets.clone(), why, copy).await?;
+            }
+            missed.read_to = offsets.end;
+        }
+        Ok(())
+    }
+
+    /// Has `copy` fill a directory in a new entry. `why` gets the name of the log.
+    async fn set_copies_aside<F: Future<Output = Result<(), TieringError>>>(
+        &self,
+        partition: &Partition<H>,
+        Range { start, end }: Range<Offset>,
+        why: impl FnOnce(&str) -> String,
+        copy: impl FnOnce(String) -> F,
+    ) -> Result<(), TieringError> {
+        let (id, replicas) = (partition.id, &self.replicas);
+        let (disk, parent) = (replicas.host.disk(), replicas.directories.path(partition.directory()));
+        let Some(topic) = replicas.cluster.image().topics.get(&id.topic).cloned() else { return Ok(()) };
+        let name = format!("{}-{}", topic.name, id.index);
+        let reason = format!(
+            "{}. They are among these copies: `broker set-aside replay --offsets {start}..{end}` writes them to a topic",
+            why(&name)
+        );
+        let created = set_aside::create(disk, parent, &name, id.topic, &reason).await;
+        let directory = created.map_err(|error| PartitionError::from(StorageError::of(parent, &error)))?;
+        let copied = copy(directory.clone()).await;
+        if copied.is_ok() {
+            model::reached!("records of a tiered partition were saved before their last copy was deleted");
+            tracing::warn!(directory, "{reason}");
+        } else {
+            // The source still has all of it.
+            let _is_left = disk.remove_directory(directory.rsplit_once('/').map_or(&directory, |(entry, _)| entry));
+        }
+        copied
+    }
+}
 
 impl<H: Host> Leader<H> {
     /// Applies local retention to the segments whose objects it has read back. True if more objects are to be read.
-    ///
-    /// Followers delete segments only after their leader, so they need not read the objects again.
     pub(super) async fn retain_locally(
         &mut self,
         tiering: &Tiering<H>,
@@ -53,74 +128,61 @@ impl<H: Host> Leader<H> {
             match store.verify(id, &segment, tiering.object_bytes_max).await {
                 Err(RemoteError::Damaged { name, .. })
                     if self.partition.local_start() <= segment.base.max(log.start)
-                        && !self.partition.has_placeholders(segment.base..segment.end) =>
+                        && self.lacking_locally(tiering, segment.base..segment.end).await.0.is_empty() =>
                 {
                     return Err(RemoteError::Replaceable(name));
                 }
-                verified => verified?,
+                verified => drop(verified?),
             }
             self.verified_end = segment.end;
         }
         Ok(())
     }
 
+    /// The ranges of `offsets` in which the local log may not keep every record, and the first damage there.
+    async fn lacking_locally(
+        &self,
+        tiering: &Tiering<H>,
+        Range { start, end }: Range<Offset>,
+    ) -> (Vec<Range<Offset>>, Option<StorageError>) {
+        let (mut next, mut lacking, mut damage) = (start.max(self.partition.local_start()), Vec::new(), None);
+        // It can be read only until the broker stops.
+        if next < end && self.partition.removed_segment().is_some() {
+            return (Vec::from_iter([next..end]), None);
+        }
+        while next < end {
+            let Some(step) = tiering.replicas.scan(&self.partition, next).await else { break };
+            let offsets = next..step.next.min(end);
+            next = step.next;
+            let first_lost = self.partition.first_placeholder(offsets.clone()).map(|lost| lost.start);
+            let first_damaged = step.damage.as_ref().map(|(hole, _)| hole.offsets().start.max(offsets.start));
+            let first = first_lost.into_iter().chain(first_damaged).min().filter(|first| *first < offsets.end);
+            lacking.extend(first.map(|first| first..offsets.end));
+            damage = damage.or(step.damage.map(|(_, error)| error));
+        }
+        (lacking, damage)
+    }
+
     /// Called before the remote log is deleted. Sets aside the uploaded batches that are damaged or were given up in
     /// the local log, where a repair also finds them.
     pub(super) async fn save_what_only_the_store_has(&self, tiering: &Tiering<H>) -> Result<(), TieringError> {
-        let (log, replicas) = (self.remote(), &tiering.replicas);
-        let (mut next, mut lacking) = (self.partition.local_start().max(log.start), Vec::new());
-        let mut damage = None;
-        while next < log.end {
-            let Some(step) = replicas.scan(&self.partition, next).await else { break };
-            let offsets = next..step.next.min(log.end);
-            next = step.next;
-            if step.damage.is_some() || self.partition.has_placeholders(offsets.clone()) {
-                lacking.push(offsets);
-            }
-            damage = damage.or(step.damage.map(|(_, error)| error));
-        }
-        self.save_from_store(tiering, &log, &lacking).await?;
-        damage.into_iter().for_each(|error| replicas.handle_error(self.partition.id, &error.into()));
-        Ok(())
-    }
-
-    async fn save_from_store(
-        &self,
-        tiering: &Tiering<H>,
-        log: &RemoteLog,
-        ranges: &[Range<Offset>],
-    ) -> Result<(), TieringError> {
-        let Some((first, last)) = ranges.first().zip(ranges.last()) else { return Ok(()) };
-        let (id, replicas) = (self.partition.id, &tiering.replicas);
-        let (disk, parent) = (replicas.host.disk(), replicas.directories.path(self.partition.directory()));
-        let Some(topic) = replicas.cluster.image().topics.get(&id.topic).cloned() else { return Ok(()) };
-        let name = format!("{}-{}", topic.name, id.index);
-        let reason = format!(
-            "tiered storage of {name} was disabled, and the local log lacks records among the offsets {}..{}. These \
-             are the copies from the object store: `broker set-aside replay` writes them to a topic",
-            first.start, last.end
-        );
-        tiering.check_store().await?;
-        let created = set_aside::create(disk, parent, &name, id.topic, &reason).await;
-        let directory = created.map_err(|error| PartitionError::from(StorageError::of(parent, &error)))?;
-        let (mut next, mut copied) = (Offset::ZERO, Ok(()));
-        for offsets in ranges {
-            match self.copy_from_store(tiering, log, offsets.start.max(next)..offsets.end, &directory).await {
-                Ok(end) => next = end,
-                Err(error) => {
-                    copied = Err(error);
-                    break;
+        let log = self.remote();
+        let (lacking, damage) = self.lacking_locally(tiering, log.start..log.end).await;
+        if let Some((first, last)) = lacking.first().zip(lacking.last()) {
+            tiering.check_store().await?;
+            let why = |name: &str| format!("tiered storage of {name} was disabled, and its local log lacks records");
+            let (log, lacking) = (&log, &lacking);
+            let copy = |directory: String| async move {
+                let mut next = Offset::ZERO;
+                for offsets in lacking {
+                    next = self.copy_from_store(tiering, log, offsets.start.max(next)..offsets.end, &directory).await?;
                 }
-            }
+                Ok(())
+            };
+            tiering.set_copies_aside(&self.partition, first.start..last.end, why, copy).await?;
         }
-        if copied.is_ok() {
-            model::reached!("records were saved from the object store before it was emptied");
-            tracing::warn!(directory, "{reason}");
-        } else {
-            // The store still has all of it.
-            let _is_left = disk.remove_directory(directory.rsplit_once('/').map_or(&directory, |(entry, _)| entry));
-        }
-        copied
+        damage.into_iter().for_each(|error| tiering.replicas.handle_error(self.partition.id, &error.into()));
+        Ok(())
     }
 
     /// Writes a segment for each chunk, and returns where the last one ends. Missing objects are left out.

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use host::{Host, Task, timeout};
-use model::sorted::SortedMap;
+use model::sorted::{SortedMap, SortedSet};
 use model::{Offset, PartitionId, Time};
 use parking_lot::Mutex;
 use roles::replica::Refusal;
@@ -28,6 +28,7 @@ use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use self::commit::{command_of, delete_below};
+use self::last_copies::MissedDeletions;
 use self::leader::Leader;
 pub(crate) use self::unexplained::{Unexplained, unexplained_objects};
 use super::ReplicaManager;
@@ -158,6 +159,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
 impl<H: Host> Tiering<H> {
     async fn serve(self: Arc<Self>, id: PartitionId, wake: Arc<Notify>) {
         let (host, mut leader, mut has_failed) = (&self.replicas.host, None::<Leader<H>>, false);
+        let mut missed = MissedDeletions::default();
         loop {
             let permit = self.rounds[usize::from(has_failed)].acquire().await;
             let Some(partition) = self.replicas.partition(id) else {
@@ -174,7 +176,7 @@ impl<H: Host> Tiering<H> {
                 has_failed = leader.has_failed;
                 if has_more { Duration::ZERO } else { self.interval }
             } else {
-                has_failed = !self.follow(&partition).await;
+                has_failed = !Box::pin(self.follow(&partition, &mut missed)).await;
                 drop(partition);
                 if has_failed { FOLLOWER_BACKOFF.min(self.interval) } else { self.interval }
             };
@@ -185,12 +187,17 @@ impl<H: Host> Tiering<H> {
     }
 
     /// Lets a follower delete the segments that its leader has deleted. False if it must try again.
-    async fn follow(&self, partition: &Partition<H>) -> bool {
+    async fn follow(&self, partition: &Partition<H>, missed: &mut MissedDeletions) -> bool {
         let end = partition.awaited_start().min(partition.remote().map(|log| log.end)).unwrap_or_default();
         // Deleted records need no store.
         partition.follow_awaited_start();
-        match self.see_copy(partition, end).await {
+        let seen = async {
+            self.save_what_the_store_lacks(partition, end, missed).await?;
+            Ok(self.see_copy(partition, end).await?)
+        };
+        match seen.await {
             Ok(()) => self.store.health.succeeded(Activity::Maintain(partition.id)),
+            Err(TieringError::Partition(error)) => self.replicas.handle_error(partition.id, &error),
             Err(error) => self.store.health.failed(Activity::Maintain(partition.id), &error, self.replicas.host.now()),
         }
         partition.follow_awaited_start()
@@ -296,5 +303,10 @@ pub(crate) fn problems<H: Host>(replicas: &ReplicaManager<H>) -> Vec<String> {
         Some((topic, index)) => format!("{}/{index}: {error}", topic.name),
         None => error,
     };
-    store.health.problems().into_iter().map(describe).chain(unexplained::unserved_records(replicas)).collect()
+    let mut problems: Vec<String> = store.health.problems().into_iter().map(describe).collect();
+    // Consumers meet one bad object at several offsets, and so does the leader.
+    let mut seen = SortedSet::new();
+    problems.retain(|problem| seen.insert(problem.clone()));
+    problems.extend(unexplained::unserved_records(replicas));
+    problems
 }

@@ -85,9 +85,9 @@ impl EagerHandler for FetchRequest {
             if let Some(code) = context.access.cluster_denial() {
                 return Handled::now(FetchResponse::default().with_error_code(code));
             }
-            if intact_copies::wants_verification(&request) {
-                let from = wanted.from;
-                return Handled::later(async move { context.services.replicas.serve_verification(id, from).await });
+            if let Some(asked) = intact_copies::verification(&request) {
+                let (replicas, from) = (context.services.replicas.clone(), wanted.from);
+                return Handled::later(async move { replicas.serve_verification(id, from, asked).await });
             }
             let bytes_max = context.session.account.charge(0).fetch_bytes_max();
             return Handled::later(async move { context.services.replicas.serve_copy(id, wanted, bytes_max).await });
