@@ -8,7 +8,7 @@ use model::{BrokerId, Event, LeaderEpoch, MetadataVersion, Offset, PartitionEpoc
 
 use crate::trace_builder::{P, TraceBuilder, brokers};
 
-fn name(broker: i32) -> NodeName {
+pub(crate) fn name(broker: i32) -> NodeName {
     NodeName(format!("broker-{broker}").into())
 }
 

@@ -1,9 +1,10 @@
 //! An allowed unclean election excuses only the offsets that it has replaced.
 
-use evidence::{Action, Claims, History, Key, MicroOperation, Operation, Process, Value};
+use evidence::{Action, Annotation, Claims, Effect, History, Key, MicroOperation, Operation, Process, Value, What};
 use invariants::{Expectations, Outcome};
 use model::{BrokerEpoch, BrokerId, Event, MetadataVersion, MetadataVersions};
 
+use crate::ground_truth::name;
 use crate::trace_builder::{P, TraceBuilder, expectations, outcome};
 
 /// Offsets 0..4 are committed, and a leader that has only 0..2 takes over. The old one has deleted those below `start`.
@@ -51,22 +52,27 @@ fn a_consumer_may_start_over_only_among_deleted_records_that_came_back() {
 }
 
 #[test]
-fn without_syncs_an_unregistered_broker_is_not_known_to_be_complete() {
-    let short_leader = |is_unregistered: bool| {
+fn without_syncs_a_broker_that_cannot_prove_a_clean_shutdown_is_not_known_to_be_complete() {
+    let short_leader = |meanwhile: fn(TraceBuilder) -> TraceBuilder| {
         let claims = Claims { crash_budget: Some(0), ..Claims::default() };
         let level = MetadataVersion::ELIGIBLE_REPLICAS;
-        let (broker, versions) = (BrokerId(2), MetadataVersions::default());
         let begun = TraceBuilder::with(Expectations { claims, flush_on_commit: false, ..expectations() });
         let begun = begun.quorum_leader(3, 1).says(3, Event::LevelFinalized { level });
         let written = begun.state(1, 0, 1, 1, &[1, 2]).leads(1, 1, 0).recovers(1, 0).follows(2, 1, 1);
         let written = written.goes_by(1, 1, &[1, 2], &[1, 2]).appends(1, 1, 0, 10).appends(2, 1, 0, 10);
-        let mut trace = written.commits(1, 1, 2).loses_power(1).state(3, 1, 1, 1, &[1]);
-        if is_unregistered {
-            let registered = Event::BrokerRegistered { broker, epoch: BrokerEpoch(9), versions };
-            trace = trace.says(3, Event::BrokerUnregistered { broker }).says(3, registered);
-        }
-        trace.what(1, evidence::What::NodeStarted).recovers(1, 0).state(1, 2, 1, 2, &[1]).leads(1, 2, 0)
+        let trace = meanwhile(written.commits(1, 1, 2).loses_power(1).state(3, 1, 1, 1, &[1]));
+        trace.what(1, What::NodeStarted).recovers(1, 0).state(1, 2, 1, 2, &[1]).leads(1, 2, 0)
     };
-    short_leader(false).breaks("an elected leader has every committed record");
-    short_leader(true).keeps();
+    short_leader(|trace| trace.what(2, What::NodeStopped { error: None }))
+        .breaks("an elected leader has every committed record");
+    let unregistered = short_leader(|trace| {
+        let (broker, epoch, versions) = (BrokerId(2), BrokerEpoch(9), MetadataVersions::default());
+        trace.says(3, Event::BrokerUnregistered { broker }).says(3, Event::BrokerRegistered { broker, epoch, versions })
+    });
+    unregistered.keeps();
+    let on_a_full_disk = short_leader(|trace| {
+        let fault = Annotation::Fault { id: 1, effects: vec![(Effect::Disk, name(2))] };
+        trace.what(9, fault.into()).what(2, What::NodeStopped { error: None })
+    });
+    on_a_full_disk.keeps();
 }

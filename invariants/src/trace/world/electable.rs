@@ -79,6 +79,11 @@ impl World {
                 self.suspect(node, |_| true);
                 self.unclean_stops.entry(node).or_default();
             }
+            // A disk that is full or fails may not take the clean shutdown file.
+            What::NodeStopped { .. } if !self.flush_on_commit && self.faults.has_ailing_disk(node) => {
+                self.suspect(node, |_| true);
+                self.unclean_stops.entry(node).or_default();
+            }
             What::NodeStopped { .. } => {
                 self.registrations.entry(node).and_modify(|own| own.known_at_last_stop = own.known);
             }
