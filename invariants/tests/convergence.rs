@@ -359,3 +359,16 @@ fn a_follower_with_other_or_more_batches_than_its_leader_is_called_diverged() {
         assert!(detail.contains("the log of broker 3 has diverged"), "{detail}");
     }
 }
+
+#[test]
+fn a_directory_that_fails_at_the_start_has_the_replicas_that_are_not_opened() {
+    let fault = Annotation::Fault { id: 0, effects: vec![(Effect::Disk, name(2))] };
+    let failed = Event::LogDirectoryFailed { directory: "data2".into(), replicas: Vec::new() };
+    let restarted = || {
+        let started = served().what(2, fault.clone().into()).what(2, What::NodeStarted).says(2, failed.clone());
+        started.state(1, 3, Some(1), 1, &[1]).state(2, 3, Some(1), 1, &[1])
+    };
+    assert_eq!(restarted().verdict().outcome, Outcome::Kept);
+    let opened = Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(2), cut_bytes: 0 };
+    assert_eq!(restarted().says(2, opened).verdict().outcome, Outcome::Broken);
+}

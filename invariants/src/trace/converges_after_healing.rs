@@ -39,6 +39,11 @@ pub(crate) struct ConvergesAfterHealing {
     gave_up: SortedMap<NodeId, (Time, String)>,
     /// Replicas in a failed or full log directory.
     lost: SortedSet<(NodeId, PartitionId)>,
+    /// The nodes with a log directory that failed before they had opened their logs, so that they could not list its
+    /// replicas. These are the ones that they do not open.
+    failed_at_start: SortedSet<NodeId>,
+    /// The logs that each node's process has opened.
+    opened: SortedSet<(NodeId, PartitionId)>,
     replaced: ReplacedDisks,
     now: Time,
     quiet: Option<Quiet>,
@@ -229,7 +234,10 @@ impl ConvergesAfterHealing {
 
     /// Whether this broker is in the core and its log of the partition is usable.
     fn is_here(&self, broker: BrokerId, partition: PartitionId, whole: &SortedSet<NodeId>, world: &World) -> bool {
-        let has_lost = |node| self.lost.contains(&(node, partition)) && world.faults.is_active(Effect::Disk, node);
+        let has_lost = |node| {
+            let is_unopened = self.failed_at_start.contains(&node) && !self.opened.contains(&(node, partition));
+            (self.lost.contains(&(node, partition)) || is_unopened) && world.faults.is_active(Effect::Disk, node)
+        };
         world.node_of(broker).is_some_and(|node| whole.contains(&node) && !has_lost(node))
     }
 
@@ -288,6 +296,12 @@ impl ConvergesAfterHealing {
             }
             Event::LogDirectoryFailed { replicas, .. } => {
                 self.lost.extend(replicas.iter().map(|&partition| (node, partition)));
+                if replicas.is_empty() && self.opened.iter().all(|(owner, _)| *owner != node) {
+                    self.failed_at_start.insert(node);
+                }
+            }
+            Event::Recovered { partition, .. } if *partition != PartitionId::METADATA => {
+                self.opened.insert((node, *partition));
             }
             Event::NoRoom { partition } => _ = self.lost.insert((node, *partition)),
             Event::RoomAgain { partition } => _ = self.lost.remove(&(node, *partition)),
@@ -349,6 +363,8 @@ impl Invariant for ConvergesAfterHealing {
                 self.applied.remove(&node);
                 self.gave_up.remove(&node);
                 self.lost.retain(|(owner, _)| *owner != node);
+                self.opened.retain(|(owner, _)| *owner != node);
+                self.failed_at_start.remove(&node);
             }
             What::NodeStopped { error: Some(error) } => {
                 self.gave_up.insert(node, (entry.time, error.clone()));
