@@ -222,12 +222,14 @@ async fn open_repeatedly<H: Host>(
     free_space: &Arc<FreeSpace<H::Disk>>,
     verifies_all: bool,
 ) -> Result<Stored<H>, OpenError> {
-    let first = match open_stored(config, host, free_space, verifies_all).await {
+    let mut first = match open_stored(config, host, free_space, verifies_all).await {
         Err(error) if error.is_damage() => error,
         result => return result,
     };
-    for _ in 1..DAMAGE_ATTEMPTS {
+    for attempt in 0..DAMAGE_ATTEMPTS {
         match open_stored(config, host, free_space, verifies_all).await {
+            // The first attempt may have recovered the log from a crash, so the others see different files.
+            Err(error) if attempt == 0 && error.is_damage() => first = error,
             Err(error) if error.to_string() == first.to_string() => {}
             result => {
                 model::reached!("a read error in the metadata log did not repeat");
