@@ -88,7 +88,13 @@ impl HighWatermarks {
 
     /// The log may have been truncated: what it gets in the place of the removed records is not known to be committed.
     pub(crate) fn update<H: Host>(&self, partition: &Partition<H>) {
-        let committed = self.committed(partition);
+        let mut committed = self.committed(partition);
+        let high_watermark = partition.known_committed();
+        if Offset::ZERO < high_watermark && self.kept_with_epoch(partition.directory(), partition.id).is_some() {
+            // A power loss took the end of the log, which is being fetched again. A higher offset would have no epoch,
+            // so the next start could not use it.
+            committed = committed.min(high_watermark);
+        }
         let epoch = partition.committed_epoch(committed);
         let mut known = self.known.lock();
         let known = known.entry(partition.directory()).or_default();
