@@ -13,6 +13,7 @@ use bytes::{Bytes, BytesMut};
 use host::Disk;
 use model::{BatchHeader, Bug, Offset, batches};
 
+use crate::compaction::Placeholder;
 use crate::{Log, Records, StorageError};
 
 impl<D: Disk> Log<D> {
@@ -46,10 +47,26 @@ impl<D: Disk> Log<D> {
     /// The first batch that a [repair](crate::repair) on any replica may have written in the `bytes_max` bytes that a
     /// read of `from..below` returns. It leaves errors to that read.
     pub fn first_gap(&self, from: Offset, below: Offset, bytes_max: usize) -> Option<Range<Offset>> {
-        let is_gap = |header: &BatchHeader| {
+        self.first_where(from..below, bytes_max, |header| {
             crate::repair::is_restored_marker(header)
                 || header.is_emptied() && self.compacted < Some(header.end_offset())
-        };
+        })
+    }
+
+    /// As [`Log::first_gap`] for a whole segment, but for a compacted log, which may have fetched placeholders beyond
+    /// its own compaction. It relies on a mark that the repairs of earlier releases did not leave.
+    pub fn first_loss(&self, from: Offset, below: Offset) -> Option<Range<Offset>> {
+        self.first_where(from..below, usize::MAX, |header| {
+            crate::repair::is_restored_marker(header) || Placeholder::of(header).is_loss
+        })
+    }
+
+    fn first_where(
+        &self,
+        Range { start: from, end: below }: Range<Offset>,
+        bytes_max: usize,
+        is_gap: impl Fn(&BatchHeader) -> bool,
+    ) -> Option<Range<Offset>> {
         let bytes = Cell::new(0);
         let is_last = |header: &BatchHeader| {
             bytes.set(bytes.get() + header.size);

@@ -135,7 +135,7 @@ impl Chunk {
     /// An empty batch for as many of `offsets` as one can cover.
     pub fn placeholder(offsets: &Range<Offset>, epoch: LeaderEpoch) -> Chunk {
         let (base, end) = (offsets.start, offsets.end.min(offsets.start.plus(i32::MAX.into())));
-        let records = Placeholder { base, end, epoch, latest: NO_TIMESTAMP }.encode().into();
+        let records = Placeholder { base, end, epoch, latest: NO_TIMESTAMP, is_loss: true }.encode().into();
         Chunk { offsets: base..end, records, aborted: Vec::new() }
     }
 

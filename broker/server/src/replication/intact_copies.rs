@@ -259,10 +259,7 @@ impl<H: Host> ReplicaManager<H> {
             self.handle_error(id, &error.into());
             return None;
         }
-        // Compaction leaves empty batches too.
-        let is_compacted = partition.settings().log.cleanup_policy.compacts();
-        let lost = (!is_compacted).then(|| partition.first_placeholder(from..step.next)).flatten();
-        let lost = lost.unwrap_or(step.next..step.next);
+        let lost = partition.first_placeholder(from..step.next).unwrap_or(step.next..step.next);
         Some(Verified { log, next: lost.end, lost })
     }
 

@@ -14,7 +14,12 @@ pub(crate) struct Placeholder {
     pub(crate) epoch: LeaderEpoch,
     /// The largest timestamp of the replaced batches, so that it ages as they would have.
     pub(crate) latest: Timestamp,
+    /// A repair has given up the batches, so another log may have the only copy of their records.
+    pub(crate) is_loss: bool,
 }
+
+/// The base sequence of a placeholder for lost batches. Without a producer id, the field has no other meaning.
+const LOSS: i32 = -2;
 
 impl Placeholder {
     pub(crate) fn of(header: &BatchHeader) -> Placeholder {
@@ -23,12 +28,14 @@ impl Placeholder {
             end: header.end_offset(),
             epoch: header.leader_epoch,
             latest: header.max_timestamp,
+            is_loss: header.is_placeholder() && header.base_sequence == LOSS,
         }
     }
 
     /// Merges this with the adjacent `next`, if one batch can cover both.
     pub(crate) fn joined(&self, next: &Placeholder) -> Option<Placeholder> {
-        let fits = self.epoch == next.epoch && next.end.0 - self.base.0 <= i64::from(i32::MAX);
+        let is_alike = (self.epoch, self.is_loss) == (next.epoch, next.is_loss);
+        let fits = is_alike && next.end.0 - self.base.0 <= i64::from(i32::MAX);
         fits.then(|| Placeholder { end: next.end, latest: self.latest.max(next.latest), ..*self })
     }
 
@@ -44,7 +51,7 @@ impl Placeholder {
             max_timestamp: self.latest,
             producer_id: -1,
             producer_epoch: -1,
-            base_sequence: -1,
+            base_sequence: if self.is_loss { LOSS } else { -1 },
             record_count: 0,
         };
         header.encode(&[])
@@ -70,7 +77,13 @@ mod tests {
     use super::*;
 
     fn placeholder(base: i64, end: i64, epoch: i32) -> Placeholder {
-        Placeholder { base: Offset(base), end: Offset(end), epoch: LeaderEpoch(epoch), latest: Timestamp(base) }
+        Placeholder {
+            base: Offset(base),
+            end: Offset(end),
+            epoch: LeaderEpoch(epoch),
+            latest: Timestamp(base),
+            is_loss: false,
+        }
     }
 
     #[test]

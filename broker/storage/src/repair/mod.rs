@@ -443,7 +443,7 @@ impl<D: Disk> Survey<D> {
             next => next.map_or(span.offsets.end, |(&offset, _)| offset),
         };
         let end = end.min(epoch_end).min(Offset(base.0.saturating_add(i32::MAX.into())));
-        (end, Placeholder { base, end, epoch, latest: span.latest }.encode())
+        (end, Placeholder { base, end, epoch, latest: span.latest, is_loss: true }.encode())
     }
 
     /// True if the whole segment lies below the recovery point.

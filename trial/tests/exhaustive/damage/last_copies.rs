@@ -97,15 +97,18 @@ fn a_removed_replica_repairs_the_one_that_stays_before_it_is_deleted() {
 
 #[test]
 fn a_replica_that_was_removed_while_it_was_down_keeps_what_the_other_has_lost() {
-    run(3, async |cluster| {
-        reassign(&cluster, &[1, 2]).await;
-        damage_first_record(&cluster, 0).await;
-        cluster.stop(1).await;
-        reassign(&cluster, &[1]).await;
-        assert_eq!(read(&cluster, END).await, records(1..END));
-        start(&cluster, 1).await;
-        assert_eq!(copies_of_first_record(&cluster, 1), [FIRST_SEGMENT.replace("data/", "data/set-aside/1/")]);
-    });
+    for policy in [&[("cleanup.policy", "delete")], &[("cleanup.policy", "compact")]] {
+        run(3, move |cluster| async move {
+            reassign(&cluster, &[1, 2]).await;
+            damage_first_record(&cluster, 0).await;
+            cluster.stop(1).await;
+            reassign(&cluster, &[1]).await;
+            assert_eq!(read(&cluster, END).await, records(1..END));
+            configure(&cluster, policy).await;
+            start(&cluster, 1).await;
+            assert_eq!(copies_of_first_record(&cluster, 1), [FIRST_SEGMENT.replace("data/", "data/set-aside/1/")]);
+        });
+    }
 }
 
 #[test]

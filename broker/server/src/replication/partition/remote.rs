@@ -308,14 +308,16 @@ impl<H: Host> Partition<H> {
 
     /// The first of those. It holds the lock for one segment at a time.
     pub(crate) fn first_placeholder(&self, Range { mut start, end }: Range<Offset>) -> Option<Range<Offset>> {
+        let is_compacted = self.settings().log.cleanup_policy.compacts();
         loop {
             let log = &self.lock().log;
             start = start.max(log.start());
             if end.min(log.end()) <= start {
                 return None;
             }
-            if let Some(gap) = log.first_gap(start, end, usize::MAX) {
-                return Some(gap);
+            let gap = if is_compacted { log.first_loss(start, end) } else { log.first_gap(start, end, usize::MAX) };
+            if gap.is_some() {
+                return gap;
             }
             start = log.end_of_segment(start);
         }
