@@ -21,18 +21,21 @@ impl Session {
         }
         let mut logs = Vec::new();
         for member in self.nodes.servers() {
-            let disk = self.nodes.node(member).disk().look();
-            let mut pending = self.nodes.log_dirs(member);
-            let journaled = journaled_batches(&disk, &pending);
-            while let Some(directory) = pending.pop() {
-                if let Some(partition) = partition_of(&disk, &directory) {
-                    let node = NodeName(self.name(member).into());
-                    let ranges = journaled.as_ref().and_then(|journaled| ranges(&disk, &directory, journaled));
-                    logs.push(FoundLog { node, partition, ranges });
-                } else {
-                    // Logs that were set aside are in a subdirectory.
-                    let names = disk.list(&directory).unwrap_or_default();
-                    pending.extend(names.iter().map(|name| format!("{directory}/{name}")));
+            for root in self.nodes.log_dirs(member).into_iter().rev() {
+                // A copy, because a disk that fails its reads for a while still has its records.
+                let Some(disk) = self.nodes.node(member).disk().detached_copy(&root, u64::MAX) else { continue };
+                let journaled = journaled_batches(&disk, &root);
+                let mut pending = vec![root];
+                while let Some(directory) = pending.pop() {
+                    if let Some(partition) = partition_of(&disk, &directory) {
+                        let node = NodeName(self.name(member).into());
+                        let ranges = journaled.as_ref().and_then(|journaled| ranges(&disk, &directory, journaled));
+                        logs.push(FoundLog { node, partition, ranges });
+                    } else {
+                        // Logs that were set aside are in a subdirectory.
+                        let names = disk.list(&directory).unwrap_or_default();
+                        pending.extend(names.iter().map(|name| format!("{directory}/{name}")));
+                    }
                 }
             }
         }
@@ -50,19 +53,16 @@ pub(super) fn partition_of(disk: &SimDisk, directory: &str) -> Option<PartitionI
     Some(PartitionId { topic, index })
 }
 
-/// The batches in the journals of these log directories, by the directory of their log and their base offset. None if a
+/// The batches in the journal of a log directory, by the directory of their log and their base offset. None if the
 /// journal cannot be read.
-fn journaled_batches(disk: &SimDisk, log_directories: &[String]) -> Option<Journaled> {
+fn journaled_batches(disk: &SimDisk, log_directory: &str) -> Option<Journaled> {
     let mut journaled = Journaled::new();
-    for directory in log_directories {
-        let read = journal::for_each_entry(disk, directory, |segment, bytes| {
-            let log = segment.rsplit_once('/').map_or("", |(log, _)| log);
-            let headers = batches(bytes).map_while(Result::ok).map(|(header, _)| (header.base_offset, header));
-            journaled.entry(log.to_owned()).or_default().extend(headers);
-        });
-        read.ok()?;
-    }
-    Some(journaled)
+    let read = journal::for_each_entry(disk, log_directory, |segment, bytes| {
+        let log = segment.rsplit_once('/').map_or("", |(log, _)| log);
+        let headers = batches(bytes).map_while(Result::ok).map(|(header, _)| (header.base_offset, header));
+        journaled.entry(log.to_owned()).or_default().extend(headers);
+    });
+    read.ok().map(|_| journaled)
 }
 
 fn ranges(disk: &SimDisk, directory: &str, journaled: &Journaled) -> Option<Vec<(Offset, Offset, LeaderEpoch)>> {
