@@ -129,6 +129,11 @@ pub(super) async fn replace_disk(session: &Session, members: &[usize], downtime:
             return Err(Skipped("the disk has the last in-sync replica of a partition"));
         }
         session.nodes.node(member).disk().wipe();
+        if is_voter {
+            // An empty voter waits for a majority of the voters that it lists, which must not include removed ones.
+            let current: Vec<BrokerId> = voters.iter().map(|&voter| session.id(voter)).collect();
+            session.nodes.edit(member, |config| config.voters.retain(|voter| current.contains(&voter.id)));
+        }
         session.start(&[member]).await;
         session.until_ready(member).await;
         let node = session.id(member);
