@@ -121,6 +121,11 @@ impl DiskState {
         }
     }
 
+    /// Repairs the damaged sectors of the files in one directory, without a trace event.
+    pub fn undo_damage_in(&self, directory: &str) {
+        self.0.state.lock().names.files_within(directory).for_each(|inode| inode.lock().undo_damage());
+    }
+
     /// Removes a directory recursively, like an operator moving a damaged log away. No process may be running.
     pub fn remove_directory(&self, path: &str) {
         let state = &mut *self.0.state.lock();

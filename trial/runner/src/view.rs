@@ -31,6 +31,8 @@ pub struct ClusterView {
     opened: Arc<SortedMap<String, SortedSet<PartitionId>>>,
     /// Logs that a node found damaged since it started, by node.
     damaged: Arc<SortedMap<String, SortedSet<PartitionId>>>,
+    /// For each node whose disk has lost or misdirected a write, up to where it has synced its logs since.
+    synced_after_bad_write: Arc<SortedMap<NodeName, SortedMap<PartitionId, Offset>>>,
     /// Nodes that have hosted a replica or led the quorum since they started.
     served: Arc<SortedSet<NodeName>>,
     /// Nodes that run outside the cluster: what they report about it is ignored.
@@ -113,6 +115,10 @@ impl ClusterView {
                 Arc::make_mut(&mut self.wiped).insert(entry.node.clone());
                 return Vec::new();
             }
+            What::DiskHurt { harm: Harm::Lost | Harm::Misdirected, .. } => {
+                Arc::make_mut(&mut self.synced_after_bad_write).entry(entry.node.clone()).or_default();
+                return Vec::new();
+            }
             What::NodeStarted => {
                 Arc::make_mut(&mut self.served).remove(&entry.node);
                 Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
@@ -138,6 +144,11 @@ impl ClusterView {
             }
             Event::Synced { partition: PartitionId::METADATA, end } => {
                 Arc::make_mut(&mut self.metadata_synced).insert(entry.node.clone(), *end);
+                Vec::new()
+            }
+            Event::Synced { partition, end } if self.synced_after_bad_write.contains_key(&entry.node) => {
+                let logs = Arc::make_mut(&mut self.synced_after_bad_write).entry(entry.node.clone()).or_default();
+                logs.insert(*partition, *end);
                 Vec::new()
             }
             Event::MetadataApplied { end, .. } => {
@@ -250,6 +261,15 @@ impl ClusterView {
     /// Has the last process of this node hosted a replica, or led the quorum?
     pub(crate) fn has_served(&self, node: &str) -> bool {
         self.served.contains(&NodeName(node.into()))
+    }
+
+    pub(crate) fn has_seen_bad_write(&self) -> bool {
+        !self.synced_after_bad_write.is_empty()
+    }
+
+    /// Up to where a node has synced this log since its disk first lost or misdirected a write.
+    pub(crate) fn synced_after_bad_write(&self, node: &str, name: &PartitionName) -> Option<Offset> {
+        self.synced_after_bad_write.get(&NodeName(node.into()))?.get(&self.id(name)?).copied()
     }
 
     /// Has this node synced everything that the controller has written?

@@ -14,7 +14,7 @@ use sim::Confined;
 use super::{Clients, Options};
 use crate::cluster;
 use crate::cluster::claims;
-use crate::faults::spare_last_copies;
+use crate::faults::{mend_only_copies, spare_last_copies};
 use crate::nodes::{Nodes, stored_logs};
 use crate::real::RealCluster;
 use crate::results::WORKLOAD_BEGINS;
@@ -168,7 +168,8 @@ impl Monitor {
     pub(super) fn watch_in_sync_sets(&self, nodes: &Nodes) {
         let (monitor, servers) = (self.clone(), nodes.clone());
         nodes.world.watch_partition_changes(move |partition| {
-            if !servers.servers().any(|member| servers.node(member).disk().is_lying()) {
+            let is_any_lying = servers.servers().any(|member| servers.node(member).disk().is_lying());
+            if !is_any_lying && !monitor.0.lock().view.has_seen_bad_write() {
                 return;
             }
             let view = monitor.view();
@@ -176,6 +177,7 @@ impl Monitor {
                 && let Some(state) = view.partition(&name)
             {
                 spare_last_copies(&name, state, &servers);
+                mend_only_copies(&name, state, &servers, &view);
             }
         });
     }

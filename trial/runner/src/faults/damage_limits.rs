@@ -10,6 +10,7 @@ use host::Disk;
 use model::BrokerId;
 use scenarios::PartitionName;
 use sim::Scope;
+use storage::stocktaking::take_stock;
 
 use super::effects::avoid;
 use crate::nodes::Nodes;
@@ -64,6 +65,31 @@ pub(crate) fn spare_last_copies(name: &PartitionName, state: &PartitionState, no
         if others_in_sync(member, name, state, nodes).next().is_none()
             && nodes.node(member).disk().tell_the_truth_in(&nodes.log_directory(member, name))
         {
+            avoid(Excuse::LastCopySpared, member, nodes);
+        }
+    }
+}
+
+/// The last good copy may leave the in-sync set before it has fetched batches that the others have written badly. Those
+/// are committed next, so one of the logs is mended.
+pub(crate) fn mend_only_copies(name: &PartitionName, state: &PartitionState, nodes: &Nodes, view: &ClusterView) {
+    let members = |ids: Vec<BrokerId>| ids.into_iter().filter_map(|id| nodes.member_of(id));
+    let intact_end = |member| {
+        let directory = nodes.log_directory(member, name);
+        let disk = nodes.node(member).disk().detached_copy(&directory, u64::MAX)?;
+        Some(take_stock(&disk, &directory).ok()??.end)
+    };
+    for member in members(state.in_sync.iter().copied().collect()) {
+        let (node, directory) = (nodes.node(member), nodes.log_directory(member, name));
+        let mut good = members(state.replicas.clone()).filter(|&other| !has_damage(other, name, state, nodes));
+        if let Some(end) = view.synced_after_bad_write(node.name(), name)
+            && nodes.is_protected(member)
+            && node.disk().is_hurt(&directory)
+            && !view.has_found_damaged(node.name(), name)
+            && others_in_sync(member, name, state, nodes).next().is_none()
+            && good.all(|other| intact_end(other) < Some(end))
+        {
+            node.disk().undo_damage_in(&directory);
             avoid(Excuse::LastCopySpared, member, nodes);
         }
     }
