@@ -205,9 +205,11 @@ fn each_walk_agrees_with_its_runs_and_breaks_the_broker_only_after_a_try() {
 fn write_own_course(home: &Path, from: &str, to: &str) {
     let page = include_str!("../../../docs/teaching.md");
     let blocks = Vec::from_iter(page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap()));
+    let topic = "name = \"orders\"\n";
+    let scenario = course().unwrap()[0].scenario.replace(topic, &format!("{topic}assignment = [[1, 2, 3]]\n"));
     let files = [
         ("mine/acks/lesson.toml", blocks[..2].concat()),
-        ("mine/acks/scenario.toml", course().unwrap()[0].scenario.clone()),
+        ("mine/acks/scenario.toml", scenario),
         ("mine/loss/puzzle.toml", blocks[2].into()),
     ];
     assert!(files.iter().any(|(_, content)| content.contains(from)), "{from}");

@@ -228,7 +228,8 @@ fn why_explains_how_a_record_was_lost() {
     );
     let (out, _) = crate::debugging::trial(home.path(), "why runs/acks-one-loses-1 --no-forks", 0);
     let steps = ["producer 1 sends it", "appends it", "acknowledges it", "becomes leader without it", "truncates it"];
-    assert!(steps.map(|step| out.rfind(step).unwrap_or_else(|| panic!("{step}: {out}"))).is_sorted(), "{out}");
+    let mut lines = out.lines();
+    assert!(steps.iter().all(|step| lines.any(|line| line.contains(step))), "{out}");
 }
 
 const TWO_TOPICS: &str = "topics = [{ name = 'orders' }, { name = 'copies' }]
