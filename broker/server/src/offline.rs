@@ -178,9 +178,9 @@ pub async fn repair_log<H: Host>(
     let log =
         ClosedLog { disk: disk.clone(), log_directory: directory.clone(), name: name.into(), topic, uploaded_end };
     let (path, failed) = (log.path(), |error| StorageError::of(directory, &error));
-    let losses = Survey::of(&ReplayedDisk::new(disk, directory)?, &path, Offset::ZERO, BadSectors::Skip)?.losses();
-    let mut steps: Vec<String> =
-        losses.iter().map(|loss| format!("set aside {}", log_repair::describe(loss, uploaded_end))).collect();
+    let replayed = ReplayedDisk::new(disk, directory)?;
+    let losses = log.describe_losses(&Survey::of(&replayed, &path, Offset::ZERO, BadSectors::Skip)?);
+    let mut steps: Vec<String> = losses.iter().map(|loss| format!("set aside {loss}")).collect();
     steps.push(format!("rewrite the checkpoints of {path}"));
     let has_other_replicas = 1 < state.replicas.len();
     if has_other_replicas && !losses.is_empty() {

@@ -40,12 +40,16 @@ impl<D: Disk> ClosedLog<D> {
         format!("{}/{}", self.log_directory, self.name)
     }
 
+    /// A sentence for each loss. Damage below the log start offset is none, because those records were deleted.
+    pub(crate) fn describe_losses(&self, survey: &Survey<impl Disk>) -> Vec<String> {
+        let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
+        survey.losses().iter().filter(|loss| !is_deleted(loss)).map(|loss| describe(loss, self.uploaded_end)).collect()
+    }
+
     /// Sets the damaged bytes aside, which also leaves a record of the loss, and repairs the log. If the partition has
     /// several `replicas`, the lost offsets are withheld from consumers.
     pub(crate) async fn repair(&self, survey: Survey<D>, replicas: usize) -> Result<(), StorageError> {
-        let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
-        let losses = survey.losses().into_iter().filter(|loss| !is_deleted(loss));
-        let mut findings: Vec<String> = losses.map(|loss| describe(&loss, self.uploaded_end)).collect();
+        let mut findings = self.describe_losses(&survey);
         findings.extend(survey.has_torn_tail().then(|| "intact batches followed an incomplete write".into()));
         let reason = format!("{} was damaged: {}", self.name, findings.join("; "));
         // An earlier attempt may have failed after this step.

@@ -27,8 +27,8 @@ use crate::disks::{partition_directories, set_aside};
 
 /// Its value is the offset below which batches are wanted (8 bytes), and the leader epoch of the first one (4).
 const COPY_TAG: i32 = 10_000;
-/// Its value is a [`Verification`] in the request, and a [`Verified`] in the partition's response. A broker of an earlier
-/// release responds without it.
+/// Its value is a [`Verification`] in the request, and a [`Verified`] in the partition's response. A broker of an
+/// earlier release responds without it.
 const VERIFY_TAG: i32 = 10_001;
 const FETCH_VERSION: i16 = 15;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
@@ -243,7 +243,7 @@ impl<H: Host> ReplicaManager<H> {
         let partition = self.partition(id).filter(|open| self.is_responsive(open) && !self.failed.is_damaged(id))?;
         let (status, (committed, epoch)) = (partition.log_status(), asked.committed);
         let (log, from) = (status.start..status.end, from.max(status.start));
-        // A repair would not ask a fenced sender for copies. A removed segment can be read only until this broker stops.
+        // A repair would not ask a fenced sender for copies. A removed segment can be read only until a restart.
         if !self.cluster.image().is_active(asked.sender) || from == log.start && partition.removed_segment().is_some() {
             return None;
         }

@@ -49,7 +49,8 @@ pub(crate) struct Replay {
     /// Count the records, and write nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Pass over damaged batches instead of failing. Of an object, the transactional ones near the damage are skipped too.
+    /// Pass over damaged batches instead of failing. Of an object, the transactional ones near the damage are
+    /// skipped too.
     #[arg(long)]
     pub(super) skip_damaged: bool,
     /// Write the records of all transactions, whatever their outcome.

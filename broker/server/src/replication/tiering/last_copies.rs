@@ -73,7 +73,8 @@ impl<H: Host> Tiering<H> {
         let Some(topic) = replicas.cluster.image().topics.get(&id.topic).cloned() else { return Ok(()) };
         let name = format!("{}-{}", topic.name, id.index);
         let reason = format!(
-            "{}. They are among these copies: `broker set-aside replay --offsets {start}..{end}` writes them to a topic",
+            "{}. They are among these copies: `broker set-aside replay --offsets {start}..{end}` writes them to a \
+             topic",
             why(&name)
         );
         let created = set_aside::create(disk, parent, &name, id.topic, &reason).await;
