@@ -82,7 +82,10 @@ struct Exchange<'a> {
 
 impl Exchange<'_> {
     fn log_starts(&self) -> RangeInclusive<Offset> {
-        self.before.start..=self.world.furthest_start(self.request.partition)
+        let furthest = self.world.furthest_start(self.request.partition);
+        // A follower without the metadata takes its leader's local start for the log start. Clients ask the leader.
+        let is_unaware = !self.before.role.is_leader && !self.world.knows_of_tiering(self.request.partition, self.node);
+        self.before.start..=if is_unaware { furthest.max(self.replica.start) } else { furthest }
     }
 
     /// A replica that has restarted does not report the high watermark from its checkpoint.

@@ -33,12 +33,6 @@ impl Exchange<'_> {
         let has_cause = match (error, self.request.kind) {
             _ if self.required_error() == Some(error) => true,
             (_, EdgeKind::Produce(stamp)) if self.explains_refusal(stamp, error) => true,
-            // A follower without the metadata takes its leader's local start for the log start. Clients ask the leader.
-            ("OffsetOutOfRange", EdgeKind::Fetch(offset))
-                if !before.role.is_leader && !self.world.knows_of_tiering(self.request.partition, self.node) =>
-            {
-                offset < self.replica.start.max(*self.log_starts().end()) || before.end < offset
-            }
             ("OffsetOutOfRange", EdgeKind::Fetch(offset)) => offset < *self.log_starts().end() || before.end < offset,
             ("OffsetNotAvailable", EdgeKind::Fetch(offset)) => !before.role.is_leader && before.high_watermark < offset,
             // One of them has a leader refuse any ListOffsets request.
