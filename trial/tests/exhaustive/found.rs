@@ -349,3 +349,8 @@ fn a_broker_that_lost_unsynced_records_is_no_good_copy() {
 fn a_shutdown_is_not_clean_before_the_logs_are_recovered() {
     assert_passes(include_str!("found/stop-before-the-logs-are-open.toml"));
 }
+
+#[test]
+fn a_change_is_not_late_before_the_operator_has_elected_a_leader() {
+    assert_passes(include_str!("found/change-waits-for-an-unclean-election.toml"));
+}

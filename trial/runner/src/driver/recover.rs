@@ -274,6 +274,11 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
         degraded::heal(&mut workload.nodes, &simulation.monitor.view());
         unfinished = workload.changes.wait(&simulation.world, IN_FLIGHT_MAX).await;
     }
+    // A change cannot finish while its partition waits for the operator.
+    if !unfinished.is_empty() && !simulation.monitor.partitions_awaiting_election().is_empty() {
+        elect_where_disks_were_replaced(simulation, workload).await;
+        unfinished = workload.changes.wait(&simulation.world, IN_FLIGHT_MAX).await;
+    }
     simulation.miss_all(unfinished, &Clue::UnfinishedOrder);
     let converged = wait_for_convergence(simulation, workload, &SortedSet::new()).await;
     simulation.progress.missed.extend(converged.err());
