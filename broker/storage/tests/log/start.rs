@@ -76,7 +76,8 @@ fn a_recovery_point_does_not_cover_a_later_segment_of_the_same_name() {
     advance(&mut log, 30);
     sync(&mut log);
     drop(log);
-    // Its removal was lost with the power.
+    // Its replacement was lost with the power.
+    host::Disk::remove(&disk, POINT).unwrap();
     host::File::write_at(&host::Disk::create(&disk, POINT).unwrap(), 0, &point).unwrap();
     let log = open(&disk);
     assert_eq!((log.start(), log.end()), (Offset(30), Offset(30)));
