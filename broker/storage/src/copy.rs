@@ -142,10 +142,11 @@ impl<D: Disk> Log<D> {
         ];
         let contents = contents.into_iter().filter_map(|(name, text)| Some((format!("/{name}"), text?)));
         let withheld = self.withheld.iter().map(|offsets| (withheld::path("", offsets), String::new()));
+        let marker = (Offset::ZERO < self.start).then(|| (log_start::marker_path("", self.start), String::new()));
         let snapshots = self.snapshots.iter().filter(|snapshot| snapshot.unkept.is_none());
         StateFiles {
             source: self.directory.clone(),
-            contents: contents.chain(withheld).collect(),
+            contents: contents.chain(withheld).chain(marker).collect(),
             snapshots: snapshots.map(|snapshot| snapshot.offset).collect(),
             truncations: self.truncations,
         }

@@ -6,13 +6,14 @@ use host::Disk;
 
 use crate::inspect::LogFile;
 use crate::sync_marker::SyncMarker;
-use crate::{checkpoint, compaction, journal, withheld};
+use crate::{checkpoint, compaction, journal, log_start, withheld};
 
 /// True if a log creates files of this name.
 pub fn is_log_file(name: &str) -> bool {
     is_permanent(name)
         || is_unfinished(name)
         || journal::is_marker(name)
+        || log_start::marked(name).is_some()
         || SyncMarker::of(name).is_some()
         || withheld::offsets_of(name).is_some()
 }
@@ -22,6 +23,7 @@ pub(crate) fn is_unfinished(name: &str) -> bool {
     let stem = name.strip_suffix(checkpoint::TEMPORARY).or_else(|| name.strip_suffix(compaction::UNFINISHED));
     let is_numbered = |(stem, number): (&str, &str)| is_permanent(stem) && number.parse::<u64>().is_ok();
     stem.is_some_and(|stem| is_permanent(stem) || stem.rsplit_once('.').is_some_and(is_numbered))
+        && log_start::marked(name).is_none()
 }
 
 fn is_permanent(name: &str) -> bool {

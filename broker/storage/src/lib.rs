@@ -10,6 +10,7 @@
 //!             leader-epoch-checkpoint      which epoch wrote which stretch
 //!             recovery-point-checkpoint    how far the files are known to be synced: what recovery need not check
 //!             log-start-offset-checkpoint  records below are gone
+//!             ….<offset>.tmp               the same offset, in case that file is lost
 //!             ….anew                       the new start offset, while the log is being reset
 //!             …184213-0000000007.checkpoint what stands for those records, of the metadata log
 //!             cleaner-offset-checkpoint    records below were compacted

@@ -149,7 +149,8 @@ async fn recover_from<D: Disk>(
     let kept_epochs =
         epoch_checkpoint::read(disk, directory).map_err(|error| unreadable(epoch_checkpoint::FILE_NAME, error))?;
     let first_epoch = kept_epochs.as_ref().and_then(|epochs| epochs.entries().first()).filter(|_| point.is_some());
-    if first_epoch.is_some_and(|first| start < first.start)
+    let has_marker = names.iter().any(|name| log_start::marked(name).is_some());
+    if (has_marker || first_epoch.is_some_and(|first| start < first.start))
         && !names.iter().any(|name| name == log_start::FILE_NAME)
         && !config.planted.has(Bug::LogStartUnsynced)
     {
@@ -201,6 +202,10 @@ async fn recover_from<D: Disk>(
     // Only now: if this process had the log open before, the journal may have had the only durable copy of its end.
     for marker in markers.filter(|name| recovered.sync_marker.is_none() || SyncMarker::of(name) != sync_marker) {
         disk.remove(&format!("{directory}/{marker}")).map_err(failed)?;
+    }
+    if reset_to.is_none() {
+        log_start::remove_other_markers(disk, directory, names, start).map_err(failed)?;
+        log_start::move_marker(disk, directory, Offset::ZERO, start);
     }
     let end = recovered.segments.last().map_or(start, |last| last.end);
     recovered.compacted = compaction::read_checkpoint(disk, directory, start, end)

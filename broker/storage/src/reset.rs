@@ -40,6 +40,7 @@ pub struct AnewKept {
 pub struct PendingSettling<D: Disk> {
     disk: D,
     directory: String,
+    start: Offset,
     failure: Failure,
 }
 
@@ -71,6 +72,10 @@ impl<D: Disk> Log<D> {
         self.truncations += 1;
         self.remove_markers(|_| true)?;
         self.remove_sync_marker(|_| true)?;
+        let names = crate::files::list(&self.disk, &self.directory);
+        let removed =
+            names.and_then(|names| log_start::remove_other_markers(&self.disk, &self.directory, &names, Offset::ZERO));
+        removed.map_err(|error| self.failure.note(&self.directory, &error))?;
         self.forget_compaction_from(Offset::ZERO)?;
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;
@@ -96,7 +101,8 @@ impl<D: Disk> Log<D> {
 
     /// Begins to settle a reset, such as one that recovery [found](crate::Recovery::begun_anew).
     pub fn begin_settling(&self) -> PendingSettling<D> {
-        PendingSettling { disk: self.disk.clone(), directory: self.directory.clone(), failure: self.failure.clone() }
+        let (disk, directory, failure) = (self.disk.clone(), self.directory.clone(), self.failure.clone());
+        PendingSettling { disk, directory, start: self.start, failure }
     }
 
     /// Allows appends again.
@@ -152,11 +158,12 @@ impl<D: Disk> PendingSettling<D> {
     /// # Errors
     /// `Full` if there is no space to rename the file: [begin](Log::begin_settling) again. Others are final.
     pub async fn run(self) -> Result<Settled, StorageError> {
-        let PendingSettling { disk, directory, failure } = self;
+        let PendingSettling { disk, directory, start, failure } = self;
         failure.check()?;
         let (path, place) = (format!("{directory}/{FILE_NAME}"), format!("{directory}/{}", log_start::FILE_NAME));
         disk.sync_directory(&directory).await.map_err(|error| failure.note(&path, &error))?;
         disk.rename(&path, &place).map_err(|error| failure.fail_unless_resource_shortage(&path, &error))?;
+        log_start::move_marker(&disk, &directory, Offset::ZERO, start);
         disk.sync_directory(&directory).await.map_err(|error| failure.note(&path, &error))?;
         Ok(Settled(()))
     }
@@ -180,5 +187,6 @@ fn is_of_the_log(name: &str) -> bool {
     is_of_a_segment
         || producer_snapshot::offset_of(name).is_some()
         || checkpoints.contains(&name)
+        || log_start::marked(name).is_some()
         || crate::withheld::offsets_of(name).is_some()
 }

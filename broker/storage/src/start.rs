@@ -18,6 +18,7 @@ use crate::{Log, PendingRemoval, StorageError, checkpoint, index_file, log_start
 pub struct PendingStart<D: Disk> {
     disk: D,
     directory: String,
+    from: Offset,
     to: Offset,
     /// Producer state that would be lost with the deleted segments, or the error of reading them.
     snapshot: Result<Option<Vec<u8>>, StorageError>,
@@ -55,6 +56,7 @@ impl<D: Disk> Log<D> {
         PendingStart {
             disk,
             directory,
+            from: self.start,
             to,
             snapshot,
             is_planted: self.config.planted.has(Bug::LogStartUnsynced),
@@ -184,7 +186,7 @@ impl<D: Disk> PendingStart<D> {
     /// # Errors
     /// `Full` if there is no space for the checkpoint: the log start offset is unchanged. Others are final.
     pub async fn run(self) -> Result<StartKept, StorageError> {
-        let PendingStart { disk, directory, to, snapshot, is_planted, failure } = self;
+        let PendingStart { disk, directory, from, to, snapshot, is_planted, failure } = self;
         failure.check()?;
         let snapshot = snapshot?;
         let has_snapshot = snapshot.is_some();
@@ -194,6 +196,10 @@ impl<D: Disk> PendingStart<D> {
         let files: Vec<_> = snapshot.into_iter().chain((!is_planted).then_some(start)).collect();
         let kept = checkpoint::replace_files(&disk, &files).await;
         kept.map_err(|(path, error)| failure.fail_unless_resource_shortage(path, &error))?;
+        if from < to && !is_planted {
+            log_start::move_marker(&disk, &directory, from, to);
+            disk.sync_directory(&directory).await.map_err(|error| failure.note(&directory, &error))?;
+        }
         Ok(StartKept { to, has_snapshot })
     }
 }

@@ -70,6 +70,13 @@ pub fn take_stock<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<Stock
             }
         }
     }
+    if taking.stock.start == Offset::ZERO {
+        taking.stock.start = crate::repair::start_of(disk, directory);
+        if Offset::ZERO < taking.stock.start && !names.iter().any(|name| name == log_start::FILE_NAME) {
+            let reason = format!("the file is missing; the log start offset is {}", taking.stock.start);
+            taking.flaw(taking.path(log_start::FILE_NAME), 0, reason);
+        }
+    }
     taking.judge_names();
     for (number, &base) in taking.bases.clone().iter().enumerate() {
         let file = disk.open(&recovery::segment_path(directory, base))?;

@@ -143,22 +143,12 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// True if the recovery point lags far enough for a checkpoint, or the log start offset has moved.
+    /// True if the recovery point lags far enough for a checkpoint.
     pub fn needs_checkpoint(&self) -> bool {
         let (before, point) = (self.last_point(), self.current_point());
         let lag_max = (before.position / 4).max(self.config.checkpoint_bytes).clamp(1, RECOVERY_POINT_LAG_MAX);
         let is_due = before.segment != point.segment || before.position + lag_max <= point.position;
-        (is_due || self.has_start_in_one_file()) && self.is_settled && self.may_change().is_ok()
-    }
-
-    /// True until the leader epoch checkpoint has a new log start offset too. Without that, the loss of the log start
-    /// offset checkpoint would bring deleted records back, or make deleted segments seem lost.
-    fn has_start_in_one_file(&self) -> bool {
-        let start_of = |epochs: &Epochs| epochs.entries().first().map(|first| first.start);
-        let expected = start_of(&self.epochs);
-        Offset::ZERO < self.start
-            && self.kept_epochs.as_ref().is_none_or(|kept| start_of(kept) != expected)
-            && !self.config.planted.has(Bug::StaleEpochCheckpoint)
+        is_due && self.is_settled && self.may_change().is_ok()
     }
 
     /// Begins to sync the log's own files and to advance the recovery point. `None` if that is not due.
@@ -197,10 +187,7 @@ impl<D: Disk> Log<D> {
         // A log that was always empty needs no checkpoint.
         let before = self.last_point();
         let has_unwritten = self.active().index.has_unwritten();
-        let is_due = before != point
-            || has_unwritten
-            || self.unkept_snapshots().next().is_some()
-            || self.has_start_in_one_file();
+        let is_due = before != point || has_unwritten || self.unkept_snapshots().next().is_some();
         let checkpoint = is_due.then(|| self.checkpoint(point)).flatten();
         let mut pending = self.pending(None, checkpoint);
         pending.done.is_last = true;

@@ -53,6 +53,7 @@ impl Extent {
             by_epochs
                 .filter(|_| recovery_point.is_some())
                 .max(bases.first().copied().filter(|_| has_moved))
+                .max(names.iter().filter_map(|name| log_start::marked(name)).max())
                 .unwrap_or_default()
         });
         bases.drain(..bases.partition_point(|&base| base <= start).saturating_sub(1));

@@ -146,6 +146,11 @@ pub fn was_truncated_since<D: Disk>(disk: &D, directory: &str, end: Offset, epoc
     Some(epoch) < checkpointed.max(marker.filter(|marker| marker.end <= end).map(|marker| marker.epoch))
 }
 
+/// The start offset that a repair gives the log in `directory`, also if its checkpoint is damaged or missing.
+pub(crate) fn start_of<D: Disk>(disk: &D, directory: &str) -> Offset {
+    Extent::read(disk, directory, BadSectors::Skip).map_or(Offset::ZERO, |extent| extent.start)
+}
+
 /// The intact batches that recovery is about to cut with a torn write. Damage that follows a power loss can look like
 /// one, and then they were acknowledged.
 pub struct TornTail<D>(Survey<D>);
@@ -275,6 +280,12 @@ impl<D: Disk> Survey<D> {
             is_undecided: self.undecided.contains(&span.offsets.start),
         };
         self.spans.iter().filter(|span| span.is_lost()).map(loss).collect()
+    }
+
+    /// The same without records that were deleted anyway.
+    pub fn losses_above_start(&self) -> Vec<Loss> {
+        let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= self.start();
+        self.losses().into_iter().filter(|loss| !is_deleted(loss)).collect()
     }
 
     /// True if intact batches follow a torn write, and will be cut with it.

@@ -47,7 +47,8 @@ fn batches(disk: &MemoryDisk, name: &str) -> (Vec<FoundBatch>, Option<InspectErr
 fn inspecting_each_file_shows_what_the_log_wrote() {
     let disk = disk();
     let names = disk.list(DIRECTORY).unwrap();
-    assert!(names.iter().all(|name| LogFile::of(name).is_some()), "{names:?}");
+    let without_content = Vec::from_iter(names.iter().filter(|name| LogFile::of(name).is_none()));
+    assert_eq!(without_content, ["log-start-offset-checkpoint.5.tmp"]);
     let (found, error) = batches(&disk, "00000000000000000004.log");
     assert!(error.is_none());
     let offsets: Vec<i64> = found.iter().map(|batch| batch.header.base_offset.0).collect();

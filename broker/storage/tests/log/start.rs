@@ -76,8 +76,7 @@ fn a_recovery_point_does_not_cover_a_later_segment_of_the_same_name() {
     advance(&mut log, 30);
     sync(&mut log);
     drop(log);
-    // Its replacement was lost with the power.
-    host::Disk::remove(&disk, POINT).unwrap();
+    // Its removal was lost with the power.
     host::File::write_at(&host::Disk::create(&disk, POINT).unwrap(), 0, &point).unwrap();
     let log = open(&disk);
     assert_eq!((log.start(), log.end()), (Offset(30), Offset(30)));
@@ -101,7 +100,8 @@ fn a_sync_leaves_no_files_of_segments_that_were_removed_meanwhile() {
             let index = name.strip_suffix(".index").or(name.strip_suffix(".timeindex"));
             index.is_some_and(|base| !segments.contains(&base.parse().unwrap()))
         };
-        let left: Vec<&String> = names.iter().filter(|name| name.ends_with(".tmp") || is_of_none(name)).collect();
+        let is_temporary = |name: &str| name.ends_with(".tmp") && name != "log-start-offset-checkpoint.9.tmp";
+        let left: Vec<&String> = names.iter().filter(|name| is_temporary(name) || is_of_none(name)).collect();
         assert!(left.is_empty(), "{left:?}");
     }
 }
@@ -216,6 +216,24 @@ fn damage_below_the_start_is_found_in_the_first_segment() {
     host::File::write_at(&segment, 30, b"damage").unwrap();
     assert!(log.read(Offset(10), log.end(), 1).is_ok(), "a read from the start does not find it");
     assert!(matches!(log.verify_below_start(), Err(StorageError::Corrupt { .. })));
+}
+
+#[test]
+fn a_lost_log_start_checkpoint_is_noticed_at_once_and_after_a_reset() {
+    for (deleted_below, reset_to) in [(2, None), (9, None), (20, None), (9, Some(3)), (9, Some(0))] {
+        let (disk, mut log) = twenty(small());
+        advance(&mut log, 1);
+        advance(&mut log, deleted_below);
+        reset_to.into_iter().for_each(|to| give_up(&mut log, to));
+        let start = log.start();
+        drop(log);
+        disk.lose_power(|_| 0);
+        host::Disk::remove(&disk, "orders-0/log-start-offset-checkpoint").unwrap();
+        let stock = storage::stocktaking::take_stock(&disk, DIRECTORY).unwrap().unwrap();
+        let is_reported = matches!(try_open(&disk, small()), Err(StorageError::Corrupt { .. }));
+        let has_moved = Offset::ZERO < start;
+        assert_eq!((stock.start, stock.flaws.len(), is_reported), (start, usize::from(has_moved), has_moved));
+    }
 }
 
 fn give_up(log: &mut Log<MemoryDisk>, to: i64) {

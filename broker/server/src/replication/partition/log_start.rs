@@ -171,7 +171,6 @@ impl<H: Host> Partition<H> {
         wake(&mut state.start_watchers);
         state.fetches.notify(Change::Start);
         self.sync_if_needed(state);
-        self.checkpoint_if_needed(state);
         Ok(())
     }
 

@@ -116,7 +116,9 @@ fn flaws(replayed: &impl Disk, log: &str) -> io::Result<Vec<(Harm, String)>> {
             (if is_synced { Harm::Records } else { Harm::Tail }, format!("{file} at byte {position}: {reason}"))
         }
         Some(LogFile::RecoveryPoint) if synced.is_some() => (Harm::Records, format!("{file}: {reason}")),
-        Some(LogFile::LogStart) => (Harm::Records, format!("{file}: {reason}")),
+        Some(LogFile::LogStart) if Some(&stock.start) < stock.segments.first() => {
+            (Harm::Records, format!("{file}: {reason}"))
+        }
         _ => (Harm::Derived, format!("{file}: {reason}")),
     };
     // A snapshot rightly lacks the producers that have expired.
