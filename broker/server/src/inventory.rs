@@ -7,7 +7,7 @@ use host::Disk;
 use model::{BrokerId, Offset, PartitionId, TopicId};
 use roles::controller::Image;
 use storage::journal::ReplayedDisk;
-use storage::repair::{BadSectors, Loss, Survey, was_truncated_since};
+use storage::repair::{BadSectors, Loss, Survey, has_records, was_truncated_since};
 
 use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
@@ -112,7 +112,9 @@ pub struct Forecast {
     pub incomplete: Vec<String>,
     /// The synced records that are lost, by the name of their log.
     pub losses: BTreeMap<String, Vec<Loss>>,
-    /// For each of those logs: the end of its records in the object store.
+    /// The paths of the logs of removed replicas that have records, and whose topics still exist.
+    pub removed_logs: Vec<String>,
+    /// For each log with losses: the end of its records in the object store.
     uploaded_ends: BTreeMap<String, Offset>,
 }
 
@@ -165,15 +167,18 @@ pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &st
             }
             _ => Offset::ZERO,
         };
-        let losses = Survey::of(&replayed, &path, end_min, BadSectors::Skip).map(|survey| {
-            let is_deleted = |loss: &Loss| !loss.offsets.is_empty() && loss.offsets.end <= survey.start();
-            Vec::from_iter(survey.losses().into_iter().filter(|loss| !is_deleted(loss)))
-        });
+        let losses = Survey::of(&replayed, &path, end_min, BadSectors::Skip).map(|survey| survey.losses_above_start());
         if let Some(losses) = losses.ok().filter(|losses| !losses.is_empty()) {
             forecast.uploaded_ends.extend(id.map(|id| (name.clone(), log_repair::uploaded_end(&image, id))));
             forecast.losses.insert(name, losses);
         }
     }
+    forecast.removed_logs = partition_directories::pending_deletions(disk, data_directory).unwrap_or_default();
+    forecast.removed_logs.retain(|path| {
+        let topic = partition_directories::owner(disk, path).ok().flatten();
+        topic.is_some_and(|topic| image.topics.contains_key(&topic))
+            && has_records(disk, path, Offset::ZERO..Offset(i64::MAX)).unwrap_or(true)
+    });
     forecast.incomplete.sort_unstable();
     forecast.incomplete.dedup();
     forecast

@@ -112,6 +112,22 @@ fn a_replica_that_was_removed_while_it_was_down_keeps_what_the_other_has_lost() 
 }
 
 #[test]
+fn the_offline_check_lists_a_removed_log_that_waits_for_its_leader() {
+    run(3, async |cluster| {
+        reassign(&cluster, &[1, 2]).await;
+        cluster.stop(1).await;
+        reassign(&cluster, &[1]).await;
+        cluster.stop(0).await;
+        start(&cluster, 1).await;
+        let waiting = || inventory::forecast(&disk(&cluster, 1), "data", "data").removed_logs;
+        assert!(matches!(&waiting()[..], [path] if path.starts_with(LOG)), "{:?}", waiting());
+        start(&cluster, 0).await;
+        cluster.world.sleep(Duration::from_secs(60)).await;
+        assert_eq!(waiting(), [""; 0]);
+    });
+}
+
+#[test]
 fn a_leader_is_not_asked_to_verify_before_it_would_ask_the_removed_replica_for_copies() {
     run(3, async |cluster| {
         reassign(&cluster, &[1, 2]).await;
@@ -293,7 +309,6 @@ fn deleted_records_stay_deleted_if_every_replica_loses_its_log_start_checkpoint(
                 client.admin.delete_records(&TopicPartition::new(TOPIC, 0), Some(Offset(3))).await.unwrap();
             });
             deleted.await.unwrap();
-            cluster.world.sleep(Duration::from_secs(2)).await;
             for index in 0..3 {
                 if is_clean {
                     cluster.stop(index).await
@@ -317,7 +332,6 @@ fn deleted_segments_are_not_lost_with_the_log_start_checkpoint() {
                 client.admin.delete_records(&TopicPartition::new(TOPIC, 0), Some(Offset(start))).await.unwrap();
             });
             deleted.await.unwrap();
-            cluster.world.sleep(Duration::from_secs(2)).await;
             cluster.nodes[0].crash();
             Damage::Remove.apply(&disk(&cluster, 0), &format!("{LOG}/log-start-offset-checkpoint"));
             assert_eq!(inventory::forecast(&disk(&cluster, 0), "data", "data").losses, BTreeMap::new());

@@ -355,7 +355,7 @@ fn incomplete(facts: &Facts) -> [Option<Finding>; 2] {
     ]
 }
 
-fn leftovers(facts: &Facts) -> [Option<Finding>; 2] {
+fn leftovers(facts: &Facts) -> [Option<Finding>; 3] {
     let paths = joined(facts.directories.iter().map(|one| &one.path));
     let node = facts.file.as_ref().map_or(format!("--data {paths}"), |file| format!("--config {file}"));
     [
@@ -367,6 +367,14 @@ fn leftovers(facts: &Facts) -> [Option<Finding>; 2] {
         )
         .run([format!("broker set-aside list {node}")])
         .about(facts.directories.iter().flat_map(|one| one.set_aside.clone())),
+        Finding::warning(
+            "removed-replicas",
+            "the logs of removed replicas wait until their leaders have verified their own copies; until then they \
+             may have the only copy of some records",
+            "do not delete them. Start the node: it deletes each log once the leader has its records, and sets it \
+             aside otherwise",
+        )
+        .about(facts.directories.iter().flat_map(|one| one.forecast.removed_logs.clone())),
         Finding::warning(
             "foreign-directory",
             "subdirectories do not belong to the node: they use disk space that retention never frees",
