@@ -90,6 +90,16 @@ fn a_torn_or_damaged_file_is_dumped_up_to_the_damage_and_reported() {
 }
 
 #[test]
+fn a_wrong_leader_epoch_is_damage_although_no_checksum_covers_it() {
+    let (_directory, orders) = partition();
+    let segment = format!("{orders}/00000000000000000000.log");
+    let mut bytes = fs::read(&segment).unwrap();
+    bytes[15] ^= 0xff;
+    fs::write(&segment, bytes).unwrap();
+    assert!(refused(run(&["log", "dump", &orders]), 1).contains("offsets 0 to 1 are lost"));
+}
+
+#[test]
 fn a_path_that_is_not_a_log_gives_a_one_line_error() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();

@@ -18,7 +18,9 @@ use crate::failure::Failure;
 ///
 /// Changes nothing, so the broker may be running. If a file is incomplete or damaged, prints
 /// everything that can be read and the position of the damage, and exits with 1. After a power loss,
-/// segments are shown with the records that a start will restore from the journal.
+/// segments are shown with the records that a start will restore from the journal. The
+/// partition directory of a stopped node is also checked for missing segments, and for wrong offsets
+/// and leader epochs, which no checksum covers.
 ///
 ///     broker log dump data/orders-0
 ///     broker log dump data/orders-0/00000000000000000000.log --records
@@ -70,6 +72,9 @@ impl Dump {
         }
         if let Err(error) = printer.output.flush() {
             return not_printed(&error);
+        }
+        if damage.is_empty() && self.path.is_dir() {
+            damage.extend(log.losses().iter().map(ToString::to_string));
         }
         if damage.is_empty() { Ok(()) } else { Err(Failure::failed(damage.join("\nerror: "))) }
     }

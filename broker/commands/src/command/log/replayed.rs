@@ -4,7 +4,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use host::Disk;
+use model::Offset;
 use storage::journal::{self, ReplayedDisk, ReplayedFile};
+use storage::repair::{BadSectors, Loss, Survey};
 
 use super::read_only::ReadOnly;
 use super::read_only_disk::ReadOnlyDisk;
@@ -41,6 +43,17 @@ impl ReplayedLog {
                 Some(format!("{file}: damaged or missing at byte {position}, so the log may lack records"));
         }
         log
+    }
+
+    /// The synced records that a start would find lost. A checksum covers neither the offset nor the leader epoch of a
+    /// batch. Nothing for a running node, whose files change, or for a directory that is not a partition's.
+    pub(crate) fn losses(&self) -> Vec<Loss> {
+        let is_running = ReadOnlyDisk::is_locked(&self.directory.with_file_name(".lock").to_string_lossy());
+        if is_running || !self.directory.join("partition.metadata").exists() {
+            return Vec::new();
+        }
+        let survey = Survey::of(&self.disk, &self.directory.to_string_lossy(), Offset::ZERO, BadSectors::Skip);
+        survey.map(|survey| survey.losses_above_start()).unwrap_or_default()
     }
 
     pub(crate) fn open(&self, file: &Path) -> io::Result<LogReader> {
