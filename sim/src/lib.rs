@@ -36,6 +36,7 @@ mod tally;
 mod tasks;
 mod trace;
 mod wall_clock;
+mod watchdog;
 mod world;
 
 #[doc(hidden)]

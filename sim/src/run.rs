@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
@@ -18,19 +18,16 @@ use madsim::runtime::Runtime;
 use model::{Planted, Time, Timestamp, coverage};
 
 use crate::activity::{self, Activity};
-use crate::clock::Clock;
 use crate::digest::Recording;
 use crate::panics::{PanicEnds, message};
 use crate::streams::Streams;
 use crate::tally::Tally;
 use crate::wall_clock::WORLD_EPOCH;
+use crate::watchdog::{CpuWait, News, watch};
 use crate::world::{Core, Nodes, World};
 
 /// Stack of a run's thread: scenarios and brokers are deep futures, deeper without optimisation.
 const STACK_LENGTH: usize = 16 << 20;
-
-/// A run that advances less than this in one watchdog interval is stuck.
-const PROGRESS_MIN: Duration = Duration::from_millis(1);
 
 /// Sees every entry of the trace as it is made, and may ask the run to stop: [`World::stopped`] then ends. It only
 /// looks: it must not call back into the world.
@@ -226,31 +223,11 @@ struct Plan {
     observer: Observer,
 }
 
-enum News<T> {
-    Began(Clock),
-    Ended(Result<Outcome<T>, Failure>),
-}
-
-/// Waits for the run to end. If it is stuck, the error is the world time it reached.
-fn watch<T>(news: &Receiver<News<T>>, patience: Duration) -> Result<Result<Outcome<T>, Failure>, Time> {
-    let mut clock: Option<Clock> = None;
-    let mut reached = Time::ZERO;
-    loop {
-        match news.recv_timeout(patience) {
-            Ok(News::Began(began)) => clock = Some(began),
-            Ok(News::Ended(result)) => return Ok(result),
-            Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
-                let now = clock.as_ref().map_or(Time::ZERO, Clock::now_elsewhere);
-                if now.since(reached) < PROGRESS_MIN {
-                    return Err(now);
-                }
-                reached = now;
-            }
-        }
-    }
-}
-
-fn live<F, W, T>(plan: Plan, scenario: F, news: &Sender<News<T>>) -> Result<Outcome<T>, Failure>
+fn live<F, W, T>(
+    plan: Plan,
+    scenario: F,
+    news: &Sender<News<Result<Outcome<T>, Failure>>>,
+) -> Result<Outcome<T>, Failure>
 where
     F: FnOnce(World) -> W,
     W: Future<Output = T>,
@@ -263,7 +240,7 @@ where
     let result = catch_unwind(AssertUnwindSafe(|| {
         runtime.block_on(async {
             let core = core.get_or_init(|| Core::new(seed, nodes, keep, observer));
-            let _somebody_waits = news.send(News::Began(core.clock.clone()));
+            let _somebody_waits = news.send(News::Began(core.clock.clone(), CpuWait::of_this_thread()));
             let limit = core.clock.sleep_until(Time::ZERO + time_limit);
             let scenario = core.tasks.clone().alone(scenario(World::new(core.clone())));
             match select(pin!(scenario), pin!(limit)).await {
