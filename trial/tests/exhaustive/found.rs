@@ -296,7 +296,7 @@ fn an_eligible_replica_may_lack_what_a_handover_has_brought_back() {
 }
 
 #[test]
-fn a_removed_replica_is_deleted_after_the_delay_that_the_same_metadata_sets() {
+fn a_lagging_broker_may_remove_a_replica_before_it_knows_a_later_deletion_delay() {
     assert_passes(include_str!("found/delay-and-removal-together.toml"));
 }
 

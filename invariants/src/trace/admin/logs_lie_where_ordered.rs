@@ -30,6 +30,8 @@ pub(crate) struct LogsLieWhereOrdered {
     /// When each replica was removed.
     given_up: SortedMap<(PartitionId, NodeId), Time>,
     assigned: SortedMap<PartitionId, SortedMap<BrokerId, Assignment>>,
+    /// When the first node applied the end of each assignment.
+    unassigned_at: SortedMap<(PartitionId, BrokerId), Time>,
     judged: u64,
 }
 
@@ -42,9 +44,12 @@ enum Assignment {
 
 impl LogsLieWhereOrdered {
     /// Nodes also replay old assignments, which say nothing about a broker that was added later.
-    fn note_assignment(&mut self, partition: PartitionId, epoch: PartitionEpoch, replicas: &[BrokerId]) {
+    fn note_assignment(&mut self, partition: PartitionId, epoch: PartitionEpoch, replicas: &[BrokerId], now: Time) {
         let assigned = self.assigned.entry(partition).or_default();
-        for (_, assignment) in assigned.iter_mut().filter(|(broker, _)| !replicas.contains(broker)) {
+        for (&broker, assignment) in assigned.iter_mut().filter(|(broker, _)| !replicas.contains(broker)) {
+            if matches!(*assignment, Assignment::Since(known) if known <= epoch) {
+                self.unassigned_at.insert((partition, broker), now);
+            }
             if matches!(*assignment, Assignment::Since(known) | Assignment::Ended(known) if known <= epoch) {
                 *assignment = Assignment::Ended(epoch);
             }
@@ -138,7 +143,7 @@ impl Invariant for LogsLieWhereOrdered {
         match &entry.what {
             What::OrderDone { .. } => self.judged += 1,
             What::Witnessed(Event::ReplicasChanged { partition, partition_epoch, replicas, .. }) => {
-                self.note_assignment(*partition, *partition_epoch, replicas);
+                self.note_assignment(*partition, *partition_epoch, replicas, entry.time);
             }
             What::Witnessed(Event::PartitionChanged { partition, partition_epoch, in_sync, .. }) => {
                 self.note_in_sync(*partition, *partition_epoch, in_sync);
@@ -161,9 +166,11 @@ impl Invariant for LogsLieWhereOrdered {
         }
         for left in &world.doomed {
             let Some(&given_up) = self.given_up.get(&(left.partition, left.node)) else { continue };
-            // The setting at the time of the removal applies.
+            // The setting at the time of the removal applies. A broker that lags may not know a later one yet.
+            let unassigned = world.broker(left.node).and_then(|id| self.unassigned_at.get(&(left.partition, id)));
+            let decided = unassigned.map_or(given_up, |at| given_up.min(*at));
             let setting =
-                world.orders.setting(&left.name, "file.delete.delay.ms").filter(|(_, since)| *since <= given_up);
+                world.orders.setting(&left.name, "file.delete.delay.ms").filter(|(_, since)| *since <= decided);
             let delay = setting.into_iter().flat_map(|(delays, _)| delays).filter_map(|delay| delay.parse().ok()).max();
             let Some(delay) = delay.map(Duration::from_millis) else { continue };
             let renamed = given_up.max(world.faults.disk_resumed_at(left.node).unwrap_or(given_up));
