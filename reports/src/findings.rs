@@ -432,8 +432,9 @@ impl Analysis<'_> {
         let at_least = if *is_lower_bound { AT_LEAST } else { "" };
         let amount = u64::try_from((*to - *from).as_millis()).unwrap_or(u64::MAX);
         let cause = self.partition(key).and_then(|partition| self.outage_cause(partition, *from));
-        let cause = cause
-            .or_else(|| Disturbance::during(self.run, Victim::Writers, &(*from..*to)).map(|one| (one.event, one.text)));
+        let cause = cause.or_else(|| {
+            Disturbance::during(self.run, Victim::Writers(key), &(*from..*to)).map(|one| (one.event, one.text))
+        });
         let (event, cause) =
             cause.map_or((None, String::new()), |(event, text)| (Some(event), format!(" after {text}")));
         // A pipeline may be stuck for its own reasons, while the partition would take writes.

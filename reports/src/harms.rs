@@ -31,7 +31,11 @@ pub(crate) fn harms(
     if let Some(most) = totals.failed.first() {
         let amount = totals.failed.iter().map(|failure| failure.records).sum();
         let is_refused = REFUSALS.iter().any(|error| most.error.contains(error));
-        let cause = Disturbance::before(run, Victim::Writers, &(most.first..most.first)).filter(|_| !is_refused);
+        let key = Key::from(most.key.as_str());
+        let cause = match &most.stopped_producer {
+            Some(producer) => Disturbance::stop_of(run, producer, most.first),
+            None => Disturbance::before(run, Victim::Writers(&key), &(most.first..most.first)).filter(|_| !is_refused),
+        };
         let (after, mostly) = (Disturbance::after(cause.as_ref()), if amount == most.records { "" } else { "mostly " });
         let what = format!("producers gave up {}{after}, {mostly}with \"{}\"", counted(amount), most.error);
         harms.push(Harm { event: cause.map(|cause| cause.event), ..Harm::new(HarmKind::Failed, amount, what) });
@@ -144,7 +148,8 @@ fn without_reads(
         one.group == name && amount <= 2 * overlap
     };
     let is_most = |outage: &Outage| length * 3 <= outage.to.min(period.end).since(outage.from.max(period.start)) * 4;
-    let cause = Disturbance::during(run, Victim::Readers(&reading.clients), period);
+    let readers = Victim::Readers(&reading.clients);
+    let cause = Disturbance::during(run, readers, period);
     let why = match (open_transaction, &cause, rebalances.iter().find(explains)) {
         _ if outages.get(&Key::from(key.as_str())).is_some_and(is_most) => ", while it took no writes".into(),
         (.., Some(rebalance)) => {
@@ -152,6 +157,9 @@ fn without_reads(
         }
         (Some(client), ..) => format!(", while a transaction of {client} was open"),
         (None, Some(cause), _) if cause.began_after(period.start) => format!(", partly because of {}", cause.text),
+        (None, None, _) if let Some(later) = Disturbance::within(run, readers, period) => {
+            format!(", a time that includes {}", later.text)
+        }
         _ => Disturbance::after(cause.as_ref()),
     };
     let what = format!("{} read nothing from {key} for {}{why}", reader(name), duration(length));

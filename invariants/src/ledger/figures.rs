@@ -61,6 +61,12 @@ pub struct Failure {
     pub records: u64,
     #[serde(skip)]
     pub first: Time,
+    /// The partition of the first.
+    #[serde(skip)]
+    pub key: String,
+    /// Its producer, if that ended before a response.
+    #[serde(skip)]
+    pub stopped_producer: Option<String>,
 }
 
 /// The acknowledged records of its topics that a group, or a consumer without one, never got.
@@ -275,10 +281,17 @@ impl<'a> Counter<'a> {
         let errors: SortedMap<u64, &str> =
             history.operations.iter().filter_map(|line| Some((line.index, line.error.as_deref()?))).collect();
         let mut failed: SortedMap<&str, Failure> = SortedMap::new();
-        for (row, _) in self.sends().filter(|(row, sent)| row.kind == Kind::Send && !has_succeeded(row, *sent)) {
+        for (row, sent) in self.sends().filter(|(row, sent)| row.kind == Kind::Send && !has_succeeded(row, *sent)) {
             let error = errors.get(&row.last_line()).copied().unwrap_or("the producer ended before a response");
             let first = row.told.unwrap_or(row.asked).time.unwrap_or_default();
-            failed.entry(error).or_insert_with(|| Failure { error: error.into(), records: 0, first }).records += 1;
+            let new = || Failure {
+                error: error.into(),
+                records: 0,
+                first,
+                key: self.table.keys.get(self.table.records.key(sent.record)).into(),
+                stopped_producer: self.ledger.client(row).name.filter(|_| row.told.is_none()).map(String::from),
+            };
+            failed.entry(error).or_insert_with(new).records += 1;
         }
         let mut failed: Vec<Failure> = failed.into_values().collect();
         failed.sort_by_key(|failure| std::cmp::Reverse(failure.records));

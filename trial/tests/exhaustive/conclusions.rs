@@ -102,8 +102,11 @@ fn a_time_without_reads_names_the_open_transaction_or_the_fault() {
 fn a_fault_that_cannot_have_done_the_harm_is_not_its_cause() {
     let raised = "consumers = [{ topics = ['a'], group = 'g' }]\ncluster.duration = '30s'
         faults = [{ at = '2s', crash = 'broker 1', for = '25s' }, { at = '14s', pause = 'consumer 1', for = '1s' }]
-        changes = [{ at = '15s', alter_topic = { topic = 'a', settings = { 'min.insync.replicas' = '3' } } }]";
-    let harms = conclusion(&format!("{ORDERS}{raised}")).harms;
+        changes = [
+            { at = '15s', alter_topic = { topic = 'a', settings = { 'min.insync.replicas' = '3' } } },
+            { at = '15020ms', alter_topic = { topic = 'b', settings = { 'min.insync.replicas' = '1' } } },
+        ]";
+    let harms = conclusion(&format!("{}{raised}", ORDERS.replace("2 }]", "2 }, { name = 'b' }]"))).harms;
     let outage = harms.iter().find(|harm| harm.kind == HarmKind::WithoutWrites).unwrap();
     assert!(outage.what.ends_with("set min.insync.replicas=3 for a and 1 other disturbance"), "{harms:?}");
 
@@ -300,4 +303,27 @@ fn compaction_is_not_blamed_in_a_topic_without_it() {
     let Conclusion { harms, .. } = Conclusion::of(&run, &history);
     assert!(harms.iter().any(|harm| harm.kind == HarmKind::Skipped), "{harms:?}");
     assert!(harms.iter().all(|harm| !harm.what.contains("compaction")), "{harms:?}");
+}
+
+#[test]
+fn failed_sends_name_the_fault_of_their_own_producer_or_partition() {
+    let failed = |text: &str| conclusion(text).harms.into_iter().find(|harm| harm.kind == HarmKind::Failed).unwrap();
+    let crashes = "cluster = { like = 'kafka', duration = '30s' }\ntopics = [{ name = 'a' }]
+        producers = [{ topic = 'a', rate = '20/s' }]
+        faults = [{ at = '5s', crash = 'leader of a/0', for = '20s' }, { at = '10s', crash = 'producer 1', for = '5s' }]";
+    assert!(failed(crashes).what.contains("after the fault \"crash of producer 1\","), "{:?}", failed(crashes));
+    let elsewhere = "cluster = { brokers = 5, duration = '30s' }\nproducers = [{ topic = 'a', rate = '20/s' }]
+        topics = [{ name = 'a', assignment = [[1, 2, 3]] }]
+        faults = [{ at = '10s', pause = 'broker 1', for = '15s' }, { at = '10020ms', restart = 'broker 5', for = '5s' }]";
+    assert!(failed(elsewhere).what.contains("pause of broker 1"), "{:?}", failed(elsewhere));
+}
+
+#[test]
+fn a_group_that_loses_its_coordinator_while_it_forms_is_not_held_up_by_a_retention_setting() {
+    let text = "cluster.like = 'kafka'\ntopics = [{ name = 'a', config = { 'retention.ms' = 3600000 } }]
+        producers = [{ topic = 'a', rate = '5/s', for = '10s' }]\nconsumers = [{ topics = ['a'], group = 'g' }]
+        faults = [{ at = '2s', power_loss = 'coordinator of g', for = '5s' }]";
+    let harms = conclusion(text).harms;
+    let what = &harms.last().unwrap().what;
+    assert!(what.contains("includes the fault \"power loss of coordinator of g") && !what.contains("other"), "{what}");
 }
