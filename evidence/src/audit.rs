@@ -44,6 +44,8 @@ pub enum Audit {
     DeletedEarly { partition: PartitionId, by_size: bool, found: String },
     /// This replica has replaced its damaged batches at `start..end` with intact copies.
     BatchesRepaired { partition: PartitionId, start: Offset, end: Offset },
+    /// This member has got the response to a JoinGroup or SyncGroup after more than its session timeout.
+    WaitedInRebalance { group: String, nanos: u64 },
     /// This idle server still holds something that it no longer needs.
     Leaked(String),
 }
@@ -106,6 +108,9 @@ impl fmt::Display for Audit {
             Audit::Accepted { key, request } => write!(f, "{request} for {key} succeeds"),
             Audit::BatchesRepaired { partition, start, end } => {
                 write!(f, "{partition}: repairs the offsets {start}..{end} from intact copies")
+            }
+            Audit::WaitedInRebalance { group, nanos } => {
+                write!(f, "has waited {:.1} s in a rebalance of group {group}", *nanos as f64 / 1e9)
             }
             Audit::DirectoriesSynced => f.write_str("its file system syncs all directories"),
             Audit::EdgeRequested(request) => write!(f, "sends {request}"),

@@ -395,7 +395,11 @@ impl Watch {
         let sessions =
             self.world.orders.configured_duration("group.sessions.ms").filter(|_| !self.world.has_rare_paths);
         let at_first = sessions.map_or(after_faults, |sessions| sessions.min(after_faults));
-        let longer = groups_settle::Longer { at_first, after_faults };
+        let reconnection = self.client_waits().reconnection;
+        let in_rebalance = sessions.map_or(after_faults, |sessions| after_faults.min(sessions + reconnection));
+        let is_punctual = self.world.timeouts.as_ref().is_some_and(|timeouts| !timeouts.may_hold_back);
+        let reconnection = (is_punctual && !self.world.has_rare_paths).then_some(reconnection);
+        let longer = groups_settle::Longer { at_first, after_faults, in_rebalance, reconnection };
         verdicts.push(match self.world.orders.configured("connections.wait") {
             Some(_) => groups_settle::behind_a_connection_limit(),
             None => groups_settle::judge(&self.calm, table, longer, &mut clues),

@@ -61,7 +61,7 @@ invariants! {
         "a member goes on where its group had committed" as "a member resumes at its group's committed offset":
             "A member that gets a partition starts at the committed offset.",
         "a group settles, and every partition has an owner":
-            "Some time after the faults, a group stops rebalancing and has assigned each partition.",
+            "After the faults, a group assigns each partition and stops rebalancing. A healthy member stays in it.",
         "consumers keep up without faults":
             "Without a fault, a consumer that polls gets each committed record soon.",
         "available again within a bound after healing" as "the cluster is available soon after faults end":

@@ -181,6 +181,10 @@ impl host::Host for SimHost {
         }
     }
 
+    fn witness_rebalance_wait(&self, group: &str, waited: Duration) {
+        self.note(Audit::WaitedInRebalance { group: group.into(), nanos: waited.as_nanos() as u64 }.into());
+    }
+
     fn witness_coordinator_full(&self, key: &str) {
         self.note(Audit::CoordinatorFull { key: key.into() }.into());
     }

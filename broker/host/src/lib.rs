@@ -171,6 +171,9 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Tells a trial how the coordinator of `key`, a group id or a transactional id, has responded to this client.
     fn witness_response(&self, _key: &str, _request: &'static str, _error: Option<&dyn std::fmt::Debug>) {}
 
+    /// Tells a trial that the response to a JoinGroup or SyncGroup has taken longer than the member's session timeout.
+    fn witness_rebalance_wait(&self, _group: &str, _waited: Duration) {}
+
     /// Tells a trial that a coordinator has refused a request for `key` at its memory limit.
     fn witness_coordinator_full(&self, _key: &str) {}
 

@@ -36,6 +36,12 @@ pub(crate) struct Calm {
     witnesses: Vec<bool>,
     /// Times of events that may disturb a consumer group.
     unrest: Vec<Time>,
+    /// Those that are not about one client, nor the start or the end of a fault.
+    cluster_changes: Vec<Time>,
+    /// When each client was paused or resumed, or exceeded its poll interval.
+    holdups: Vec<(NodeName, Time)>,
+    /// The group and the period of each JoinGroup or SyncGroup whose response took longer than a session.
+    pub(super) rebalance_waits: Vec<(String, Range<Time>)>,
     /// The nodes with a log directory that has failed. It stays offline until a restart, also after its fault.
     with_failed_directory: SortedSet<NodeId>,
     /// The periods in which there was such a node.
@@ -62,6 +68,10 @@ struct Interval {
     to: Time,
 }
 
+fn is_client(node: &NodeName) -> bool {
+    !node.0.starts_with("broker ") && !node.0.starts_with("controller ")
+}
+
 impl Calm {
     pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId, annotation: Option<&Annotation>) {
         self.end = self.end.max(entry.time);
@@ -73,9 +83,10 @@ impl Calm {
             let period = self.quotas.entry((entity.clone(), *key)).or_insert(entry.time..entry.time);
             period.end = if rate.is_some() { Time(u64::MAX) } else { entry.time };
         }
-        let is_of_a_client = |(effect, name): &(Effect, NodeName)| {
-            *effect == Effect::Process && !name.0.starts_with("broker ") && !name.0.starts_with("controller ")
-        };
+        if let Some(Annotation::Audit(Audit::WaitedInRebalance { group, nanos })) = annotation {
+            self.rebalance_waits.push((group.clone(), Time(entry.time.0.saturating_sub(*nanos))..entry.time));
+        }
+        let is_of_a_client = |(effect, name): &(Effect, NodeName)| *effect == Effect::Process && is_client(name);
         if let Some(Annotation::Fault { id, effects }) = annotation
             && !effects.is_empty()
             && effects.iter().all(is_of_a_client)
@@ -118,6 +129,9 @@ impl Calm {
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
             self.unrest.push(entry.time);
+        }
+        if is_unrest {
+            self.classify_unrest(entry, annotation);
         }
         let change = match &entry.what {
             What::FaultBegan { id, .. } => Change::Began(*id),
@@ -162,6 +176,28 @@ impl Calm {
             | What::Note { .. } => return,
         };
         self.changes.push((entry.time, change));
+    }
+
+    fn classify_unrest(&mut self, Entry { what, node, time, .. }: &Entry, annotation: Option<&Annotation>) {
+        match what {
+            What::FaultBegan { .. } | What::FaultEnded { .. } => {}
+            What::NodeStarted | What::NodeCrashed | What::NodeStopped { .. } | What::PowerLost if is_client(node) => {}
+            What::NodePaused | What::NodeResumed if is_client(node) => self.holdups.push((node.clone(), *time)),
+            _ if matches!(annotation, Some(Annotation::Member { .. })) => self.holdups.push((node.clone(), *time)),
+            _ if self.cluster_changes.last() == Some(time) => {}
+            _ => self.cluster_changes.push(*time),
+        }
+    }
+
+    /// Both ends of the period count.
+    pub(super) fn was_held_up(&self, client: &str, Range { start, end }: Range<Time>) -> bool {
+        self.holdups.iter().any(|(node, time)| *node.0 == *client && (start..=end).contains(time))
+    }
+
+    /// Both ends of the period count.
+    pub(super) fn has_cluster_changed(&self, period: Range<Time>) -> bool {
+        let first = self.cluster_changes.partition_point(|time| *time < period.start);
+        self.cluster_changes.get(first).is_some_and(|time| *time <= period.end)
     }
 
     fn note_witness(&mut self, node: NodeId) {

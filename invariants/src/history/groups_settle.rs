@@ -5,7 +5,10 @@
 //! resumption in the simulation, any topic or leader change, and a member leaving because a transaction kept it from
 //! polling for too long (KIP-62). Without such a quiet period, nothing is checked.
 //!
-//! Long timeouts make a group take longer to settle, but a member that has got its assignment must not be removed.
+//! Long timeouts make a group take longer to settle, but a member that has got its assignment must not be removed. Most
+//! of the time that they allow is for a JoinGroup on a dead connection, so one that gets its response must not take it.
+
+mod healthy_members;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -50,6 +53,10 @@ pub(crate) struct Longer {
     /// Until the first fault of a server or of the network, no request is lost, and only sessions must expire.
     pub(crate) at_first: Duration,
     pub(crate) after_faults: Duration,
+    /// For a JoinGroup or SyncGroup that has reached the coordinator.
+    pub(crate) in_rebalance: Duration,
+    /// How long a member may wait on a dead connection. None if a broker may be late without a fault.
+    pub(crate) reconnection: Option<Duration>,
 }
 
 impl Member {
@@ -64,13 +71,16 @@ pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clue
     let mut unrest: Vec<Time> = calm.unrest().to_vec();
     unrest.extend(members.iter().flat_map(|(_, member)| member.joined.iter().copied().chain([member.last])));
     unrest.sort_unstable();
-    let (mut judged, mut broken) = (0_u64, None);
+    let mut judged = 0_u64;
+    let mut broken = longer.reconnection.and_then(|wait| healthy_members::violation(calm, table, wait));
     for (from, to) in calm.windows_of_servers() {
+        let rebalance_max = SETTLED + longer.in_rebalance;
         let longer = if from == Time::ZERO { longer.at_first } else { longer.after_faults };
         let within = unrest.iter().copied().filter(|time| from < *time && *time < to);
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
         for stretch in bounds.windows(2) {
             broken = broken.or_else(|| removed(table, &members, stretch[0] + SETTLED..stretch[1]));
+            broken = broken.or_else(|| endless_rebalance(calm, stretch[0]..stretch[1], rebalance_max));
         }
         for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer < stretch[1] - stretch[0]) {
             let (settled, end) = (stretch[0] + SETTLED + longer, stretch[1]);
@@ -130,6 +140,25 @@ fn removed(table: &Table, members: &[(u32, Member)], period: Range<Time>) -> Opt
         let at = (removal.end - Time::ZERO).as_secs_f64();
         let clue = Clue::Assignment { group: Some(group.into()), seen: removal.end };
         Some((format!("process {process} was removed from group {group} at {at:.3} s without a cause"), clue))
+    })
+}
+
+/// Finds a rebalance that waited in this undisturbed period for longer than the session of any dead member can last.
+fn endless_rebalance(calm: &Calm, period: Range<Time>, wait_max: Duration) -> Option<(String, Clue)> {
+    // A coordinator expires no session while it cannot write.
+    if calm.failed_directories.iter().any(|failed| failed.start < period.end && period.start < failed.end) {
+        return None;
+    }
+    calm.rebalance_waits.iter().find_map(|(group, wait)| {
+        let (from, to) = (wait.start.max(period.start), wait.end.min(period.end));
+        let (length, start) = (to.since(from).as_secs_f64(), from.since(Time::ZERO).as_secs_f64());
+        (wait_max < to.since(from)).then(|| {
+            let why = format!(
+                "a rebalance of group {group} waited for {length:.1} s from {start:.1} s without a disturbance, which \
+                 is longer than the session of a dead member"
+            );
+            (why, Clue::Assignment { group: Some(group.as_str().into()), seen: to })
+        })
     })
 }
 

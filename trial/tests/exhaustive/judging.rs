@@ -314,6 +314,36 @@ fn sessions_are_judged_with_the_timeouts_of_kafka() {
 }
 
 #[test]
+fn a_group_is_judged_while_its_members_come_and_go() {
+    const SETTLES: &str = "a group settles, and every partition has an owner";
+    let group = |protocol: &str, more: &str| {
+        format!(
+            "cluster = {{ like = 'kafka', duration = '60s' }}\ntopics = [{{ name = 'a', partitions = 2 }}]
+            producers = [{{ topic = 'a', rate = '5/s' }}]\ngroups = [{{ name = 'g', protocol = '{protocol}' }}]\n{more}"
+        )
+    };
+    let joins = "consumers = [{ topics = ['a'], group = 'g' }, { topics = ['a'], group = 'g', starts = '11s' }]";
+    let crashes = "consumers = [{ topics = ['a'], group = 'g', count = 2 }]
+        faults = [{ at = '5s', power_loss = 'broker 1', for = '2s' }, { at = '40s', crash = 'consumer 1.1', for = '5s' }]";
+    for (text, bug) in [
+        (group("consumer", joins), "given-before-given-up"),
+        (group("consumer", joins), "heartbeat-unheard"),
+        (group("classic", crashes), "silent-member-stays"),
+    ] {
+        passes(&text);
+        finds(&scenario(&text), bug, SETTLES);
+    }
+}
+
+#[test]
+fn a_new_coordinator_has_no_reason_to_refuse_requests() {
+    let text = format!("faults = [{{ at = '5s', crash = 'coordinator of g', for = '2s' }}]{ONE_TOPIC}");
+    let text = format!("cluster.duration = '30s'\n{text}");
+    passes(&text);
+    finds(&scenario(&text), "coordinator-available-late", "repeated refusals have a cause");
+}
+
+#[test]
 fn a_consumer_finds_new_partitions_with_its_next_metadata() {
     passes(
         r#"cluster = { like = "kafka", duration = "30s" }

@@ -210,11 +210,16 @@ impl<H: Host> Membership<H> {
             failed_commits.notified().await;
             self.host.sleep(RESEND_AFTER.saturating_sub(self.host.now().since(sent_at))).await;
         };
-        tokio::select! {
+        let response = tokio::select! {
             biased;
-            response = self.coordinator.ask(|_version| request.clone(), wait_max) => response,
-            () = is_given_up => Err(CallError::Timeout.into()),
+            response = self.coordinator.ask(|_version| request.clone(), wait_max) => response?,
+            () = is_given_up => return Err(CallError::Timeout.into()),
+        };
+        let waited = self.host.now().since(sent_at);
+        if self.config.session_timeout < waited {
+            self.host.witness_rebalance_wait(&self.config.group, waited);
         }
+        Ok(response)
     }
 
     /// The partition counts of all topics that the group subscribes to; zero for unknown topics.

@@ -120,7 +120,7 @@ impl Refusals {
 }
 
 impl RefusalsHaveACause {
-    fn has_cause(&self, kind: Kind, key: &str, request: &str, now: Time, world: &World) -> bool {
+    fn has_cause(&self, kind: Kind, (key, request, error): (&str, &str, &str), now: Time, world: &World) -> bool {
         let timeouts = TIMEOUTS.iter().map(|(key, default)| world.orders.configured_duration(key).unwrap_or(*default));
         let is_recovering = || world.faults.changed_at.is_some_and(|at| now.since(at) < timeouts.sum::<Duration>());
         let internal = || world.partitions().filter(|id| world.is_internal(*id));
@@ -129,7 +129,7 @@ impl RefusalsHaveACause {
             // `a group settles` knows when other members come and go.
             Kind::Rebalance => true,
             Kind::Fenced => !self.faults.is_empty(),
-            _ if is_recovering() => true,
+            _ if is_recovering() && !is_refused_by_settled_coordinator(request, error, world) => true,
             Kind::Unavailable => {
                 self.full_at.get(key).is_some_and(|at| now.since(*at) <= GAP_MAX)
                     || internal().any(|id| !takes_writes(id, world))
@@ -151,7 +151,7 @@ impl RefusalsHaveACause {
     fn on_refusal(&mut self, of: (NodeId, String, String), error: &str, entry: &Entry, world: &World) {
         let (Some(kind), (client, key, request)) = (Kind::of(error), &of) else { return };
         self.judged += 1;
-        let has_cause = self.has_cause(kind, key, request, entry.time, world);
+        let has_cause = self.has_cause(kind, (key, request, error), entry.time, world);
         let refusals = self.refusals.entry(of.clone()).or_default();
         let must_rejoin = matches!(kind, Kind::Fenced | Kind::Rebalance) && !request.ends_with("OffsetCommit");
         let frequent = must_rejoin.then(|| refusals.count_rejoin(kind, request, entry)).flatten();
@@ -175,6 +175,15 @@ impl RefusalsHaveACause {
             self.first = Some((why, clue));
         }
     }
+}
+
+/// True if only a group coordinator sends this refusal, and no former one can still take itself for the leader. Such a
+/// coordinator has nothing left to notice after a fault.
+fn is_refused_by_settled_coordinator(request: &str, error: &str, world: &World) -> bool {
+    let leaders = |id| world.replicas(id).filter(|(_, replica)| replica.leading.is_some()).count();
+    error == "CoordinatorNotAvailable"
+        && ["JoinGroup", "Heartbeat", "OffsetCommit", "OffsetFetch"].contains(&request)
+        && world.partitions().filter(|id| world.is_internal(*id)).all(|id| leaders(id) == 1)
 }
 
 /// True also for a deleted partition, which no coordinator waits for.
