@@ -132,7 +132,7 @@ impl<H: Host> Membership<H> {
                 return Ok(None);
             }
             ClientError::Refused { code, .. } if is_out(*code) => {
-                self.standing = super::membership::Standing::default();
+                self.reset_standing(*code);
                 self.lose_all();
                 return Ok(None);
             }
@@ -145,6 +145,15 @@ impl<H: Host> Membership<H> {
         let deadline = self.coordinator.deadline();
         self.coordinator.pause(error, deadline).await?;
         Ok(None)
+    }
+
+    /// After ILLEGAL_GENERATION the member id is still valid. With a new one, the rebalance would wait for the session of
+    /// the old one to expire.
+    fn reset_standing(&mut self, code: ErrorCode) {
+        self.standing.generation = -1;
+        if code != ErrorCode::IllegalGeneration {
+            self.standing.member.clear();
+        }
     }
 
     async fn join(
@@ -271,7 +280,7 @@ impl<H: Host> Membership<H> {
                     }
                 }
                 Err(ClientError::Refused { code, .. }) if is_out(code) => {
-                    self.standing = super::membership::Standing::default();
+                    self.reset_standing(code);
                     return Err(Fate::Again);
                 }
                 Err(error) => return Err(Fate::Refused(error)),

@@ -239,12 +239,7 @@ impl<H: Host> GroupConsumer<H> {
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Polled>, GroupError> {
         let deadline = self.host.now() + wait_max;
         loop {
-            let now = self.host.now();
-            // No need to wake the membership task.
-            self.holding.send_if_modified(|holding| {
-                holding.polled_at = now;
-                false
-            });
+            self.restart_poll_interval();
             self.follow().await?;
             if std::mem::take(&mut self.has_new_changes) {
                 return Ok(Vec::new());
@@ -262,11 +257,13 @@ impl<H: Host> GroupConsumer<H> {
                 }
             }
             let wait = deadline.since(self.host.now()).min(Duration::from_secs(1));
+            let wait = wait.min((self.config.poll_interval_max / 2).max(Duration::from_millis(1)));
             let polled = tokio::select! {
                 biased;
                 Ok(()) = self.guidance.changed() => Vec::new(),
                 polled = self.consumer.poll(wait) => polled?,
             };
+            self.restart_poll_interval();
             self.note_topic_ids();
             if !polled.is_empty() {
                 polled.iter().for_each(|batch| self.note_read(batch));
@@ -276,6 +273,16 @@ impl<H: Host> GroupConsumer<H> {
                 return Ok(Vec::new());
             }
         }
+    }
+
+    /// The time that a poll waits for records does not count towards `max.poll.interval.ms`.
+    fn restart_poll_interval(&self) {
+        let now = self.host.now();
+        // No need to wake the membership task.
+        self.holding.send_if_modified(|holding| {
+            holding.polled_at = now;
+            false
+        });
     }
 
     /// The assignment changes since the last call, in order. Calling it is optional; only the latest 256 are kept.
