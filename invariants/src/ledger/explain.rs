@@ -96,7 +96,9 @@ impl<'a> Ledger<'a> {
                 }
             }
             Anomaly::NonmonotonicSend | Anomaly::IntNonmonotonicSend => {
-                sends.find_map(|(row, sent)| self.displacement(row, sent)).or_else(replaced)
+                let destroyed =
+                    || self.destroyed_attempt(*records.first().filter(|_| 1 < records.len())?, *offsets.first()?);
+                sends.find_map(|(row, sent)| self.displacement(row, sent)).or_else(replaced).or_else(destroyed)
             }
             Anomaly::InconsistentOffset | Anomaly::RealtimeOrder | Anomaly::IntNonmonotonicPoll => replaced(),
             Anomaly::NonmonotonicPoll { .. } => replaced().or_else(|| {
@@ -204,6 +206,17 @@ impl<'a> Ledger<'a> {
         }
         let disturbance = client.disturbed.iter().find(|one| one.start <= during.end && during.start <= one.end);
         self.loss(row, sent).or(disturbance.map(|one| (Excuse::NotAcknowledged, one.start)))
+    }
+
+    /// A fault that destroyed records below `offset` while `record` was in doubt. If its first attempt was among them, its
+    /// retry follows the records that were sent after it.
+    fn destroyed_attempt(&self, record: u32, offset: i64) -> Option<Allowance> {
+        let sending = period(self.send(record).filter(|_| 0 < self.retries_in_doubt(record))?.0);
+        let (_, at) =
+            self.log_of(record).destroyed.iter().find(|(offsets, at)| {
+                sending.contains(at) && offsets.iter().any(|destroyed| destroyed.start < offset)
+            })?;
+        Some((Excuse::DestroyedRecords, *at))
     }
 
     /// The loss of a transaction's marker or of its decision, either of which can reverse its outcome.

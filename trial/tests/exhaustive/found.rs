@@ -354,3 +354,8 @@ fn a_shutdown_is_not_clean_before_the_logs_are_recovered() {
 fn a_change_is_not_late_before_the_operator_has_elected_a_leader() {
     assert_passes(include_str!("found/change-waits-for-an-unclean-election.toml"));
 }
+
+#[test]
+fn the_retry_of_a_destroyed_batch_may_follow_later_batches() {
+    assert_passes(include_str!("found/retry-of-a-destroyed-batch.toml"));
+}
