@@ -187,6 +187,10 @@ impl<'a> Ledger<'a> {
         &self.clients[row.process as usize]
     }
 
+    pub(crate) fn group_of(&self, process: u32) -> Option<&'a str> {
+        self.clients[process as usize].group
+    }
+
     /// True if the member may have been removed from its group before this operation, without knowing it.
     pub(crate) fn is_cut_off(&self, row: &Row) -> bool {
         let periods = self.client(row).name.and_then(|name| self.cut_off.get(name));

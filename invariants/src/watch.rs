@@ -397,9 +397,9 @@ impl Watch {
         let at_first = sessions.map_or(after_faults, |sessions| sessions.min(after_faults));
         let reconnection = self.client_waits().reconnection;
         let in_rebalance = sessions.map_or(after_faults, |sessions| after_faults.min(sessions + reconnection));
-        let is_punctual = self.world.timeouts.as_ref().is_some_and(|timeouts| !timeouts.may_hold_back);
-        let reconnection = (is_punctual && !self.world.has_rare_paths).then_some(reconnection);
-        let longer = groups_settle::Longer { at_first, after_faults, in_rebalance, reconnection };
+        let punctual = self.world.timeouts.as_ref().filter(|one| !one.may_hold_back && !self.world.has_rare_paths);
+        let poll_gap_max = punctual.map(|timeouts| timeouts.poll_gap_max);
+        let longer = groups_settle::Longer { at_first, after_faults, in_rebalance, reconnection, poll_gap_max };
         verdicts.push(match self.world.orders.configured("connections.wait") {
             Some(_) => groups_settle::behind_a_connection_limit(),
             None => groups_settle::judge(&self.calm, table, longer, &mut clues),

@@ -23,6 +23,7 @@ fn timed() -> TraceBuilder {
         request: long(),
         initial_rebalance_delay: short(),
         consumer_session: long(),
+        poll_gap_max: Duration::ZERO,
         may_hold_back: false,
     });
     trace.after(Duration::from_secs(1))

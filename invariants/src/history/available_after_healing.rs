@@ -38,8 +38,11 @@ pub(crate) struct Calm {
     unrest: Vec<Time>,
     /// Those that are not about one client, nor the start or the end of a fault.
     cluster_changes: Vec<Time>,
-    /// When each client was paused or resumed, or exceeded its poll interval.
+    /// When each client was paused or resumed, exceeded its poll interval, or had missed a generation. A classic member
+    /// can miss one without any fault, when its consumer group becomes a classic group again.
     holdups: Vec<(NodeName, Time)>,
+    /// When a coordinator last refused a request of each group, other than to have a member join again.
+    pub(super) refused_at: SortedMap<String, Time>,
     /// The group and the period of each JoinGroup or SyncGroup whose response took longer than a session.
     pub(super) rebalance_waits: Vec<(String, Range<Time>)>,
     /// The nodes with a log directory that has failed. It stays offline until a restart, also after its fault.
@@ -85,6 +88,13 @@ impl Calm {
         }
         if let Some(Annotation::Audit(Audit::WaitedInRebalance { group, nanos })) = annotation {
             self.rebalance_waits.push((group.clone(), Time(entry.time.0.saturating_sub(*nanos))..entry.time));
+        }
+        if let Some(Annotation::Audit(Audit::Refused { key, error, .. })) = annotation {
+            match error.as_str() {
+                "IllegalGeneration" => self.holdups.push((entry.node.clone(), entry.time)),
+                "RebalanceInProgress" | "MemberIdRequired" => {}
+                _ => _ = self.refused_at.insert(key.clone(), entry.time),
+            }
         }
         let is_of_a_client = |(effect, name): &(Effect, NodeName)| *effect == Effect::Process && is_client(name);
         if let Some(Annotation::Fault { id, effects }) = annotation

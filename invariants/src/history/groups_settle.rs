@@ -19,6 +19,7 @@ use model::Time;
 use model::sorted::{SortedMap, SortedSet};
 
 use super::available_after_healing::Calm;
+use crate::ledger::Ledger;
 use crate::{Clue, Clues, Verdict};
 
 const NAME: &str = "a group settles, and every partition has an owner";
@@ -45,6 +46,8 @@ struct Member {
     had: Vec<(Time, SortedSet<u32>)>,
     /// From its last assignment until it found out that it was no longer a member.
     removals: Vec<Range<Time>>,
+    /// A poll has returned an error.
+    has_failed: bool,
 }
 
 /// By how much the timeouts of groups exceed the simulator's defaults.
@@ -55,8 +58,10 @@ pub(crate) struct Longer {
     pub(crate) after_faults: Duration,
     /// For a JoinGroup or SyncGroup that has reached the coordinator.
     pub(crate) in_rebalance: Duration,
-    /// How long a member may wait on a dead connection. None if a broker may be late without a fault.
-    pub(crate) reconnection: Option<Duration>,
+    /// How long a member may wait on a dead connection.
+    pub(crate) reconnection: Duration,
+    /// Between the polls of a healthy member. None if a broker may be late without a fault.
+    pub(crate) poll_gap_max: Option<Duration>,
 }
 
 impl Member {
@@ -72,7 +77,9 @@ pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clue
     unrest.extend(members.iter().flat_map(|(_, member)| member.joined.iter().copied().chain([member.last])));
     unrest.sort_unstable();
     let mut judged = 0_u64;
-    let mut broken = longer.reconnection.and_then(|wait| healthy_members::violation(calm, table, wait));
+    let ledger = Ledger::new(table);
+    let mut broken =
+        longer.poll_gap_max.and_then(|gap| healthy_members::violation(calm, table, &ledger, gap, longer.reconnection));
     for (from, to) in calm.windows_of_servers() {
         let rebalance_max = SETTLED + longer.in_rebalance;
         let longer = if from == Time::ZERO { longer.at_first } else { longer.after_faults };
@@ -84,6 +91,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clue
         }
         for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer < stretch[1] - stretch[0]) {
             let (settled, end) = (stretch[0] + SETTLED + longer, stretch[1]);
+            broken = broken.or_else(|| never_formed(calm, table, &ledger, &members, settled..end));
             for group in members.iter().filter_map(|(_, member)| member.group).collect::<SortedSet<u32>>() {
                 let present = || {
                     members.iter().filter(|(_, one)| one.group == Some(group) && one.first < settled && end <= one.last)
@@ -140,6 +148,26 @@ fn removed(table: &Table, members: &[(u32, Member)], period: Range<Time>) -> Opt
         let at = (removal.end - Time::ZERO).as_secs_f64();
         let clue = Clue::Assignment { group: Some(group.into()), seen: removal.end };
         Some((format!("process {process} was removed from group {group} at {at:.3} s without a cause"), clue))
+    })
+}
+
+/// Finds a group that has assigned nothing in the whole run, although its coordinator has stopped refusing requests.
+fn never_formed(
+    calm: &Calm,
+    table: &Table,
+    ledger: &Ledger<'_>,
+    members: &[(u32, Member)],
+    period: Range<Time>,
+) -> Option<(String, Clue)> {
+    let mut present = members.iter().filter(|(_, one)| one.first < period.start && period.end <= one.last);
+    present.find_map(|(process, member)| {
+        let (group, key) = (ledger.group_of(*process)?, table.keys.get(*member.wants.first()?));
+        let has_formed = members.iter().any(|(_, one)| one.group.is_some_and(|own| table.groups.get(own) == group));
+        let is_refused = calm.refused_at.get(group).is_some_and(|at| member.first + SETTLED < *at);
+        (!has_formed && !is_refused && !member.has_failed).then(|| {
+            let why = format!("{key} had no owner in group {group}: no member was ever assigned a partition");
+            (why, Clue::Assignment { group: Some(group.into()), seen: period.end })
+        })
     })
 }
 
@@ -243,6 +271,7 @@ fn members(table: &Table) -> Vec<(u32, Member)> {
         }
         if let Some(member) = members.get_mut(&row.process) {
             member.last = member.last.max(time(row));
+            member.has_failed |= row.kind == Kind::Poll && row.outcome == Outcome::Fail;
         }
     }
     ended.into_iter().chain(members).collect()

@@ -325,14 +325,37 @@ fn a_group_is_judged_while_its_members_come_and_go() {
     let joins = "consumers = [{ topics = ['a'], group = 'g' }, { topics = ['a'], group = 'g', starts = '11s' }]";
     let crashes = "consumers = [{ topics = ['a'], group = 'g', count = 2 }]
         faults = [{ at = '5s', power_loss = 'broker 1', for = '2s' }, { at = '40s', crash = 'consumer 1.1', for = '5s' }]";
+    let slow = joins.replacen("group = 'g'", "group = 'g', works = '20s'", 1);
+    let leave = "consumers = [{ topics = ['a'], group = 'g', count = 3, for = '55s' }]";
     for (text, bug) in [
         (group("consumer", joins), "given-before-given-up"),
+        (group("consumer", &slow), "given-before-given-up"),
+        (group("classic", leave).replace("like = 'kafka', ", ""), "anybody-assigns"),
         (group("consumer", joins), "heartbeat-unheard"),
         (group("classic", crashes), "silent-member-stays"),
     ] {
         passes(&text);
         finds(&scenario(&text), bug, SETTLES);
     }
+}
+
+#[test]
+fn a_member_at_the_limit_of_its_own_settings_may_be_removed() {
+    let with = |more: &str| {
+        passes(&format!(
+            "cluster.duration = '40s'\ntopics = [{{ name = 'a', partitions = 5 }}]
+            producers = [{{ topic = 'a', rate = '2/s' }}]\n{more}"
+        ))
+    };
+    let deaf =
+        "topics = ['a'], group = 'g', config = { 'max.poll.interval.ms' = 5000, 'heartbeat.interval.ms' = 15000 }";
+    with(&format!("consumers = [{{ {deaf} }}, {{ {deaf}, starts = '10s' }}]"));
+    with("consumers = [{ topics = ['a'], group = 'g', count = 3, works = '8s', protocol = 'consumer' }]");
+    with(
+        "consumers = [{ topics = ['a'], group = 'g', count = 3, works = '8s', for = '34s' }]
+        groups = [{ name = 'g', static_members = true, commits = 'before' }]
+        changes = [{ at = '3111ms', add_partitions = { topic = 'a', to = 7 } }]",
+    );
 }
 
 #[test]

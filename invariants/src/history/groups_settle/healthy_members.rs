@@ -16,78 +16,91 @@ use crate::Clue;
 use crate::history::available_after_healing::Calm;
 use crate::ledger::Ledger;
 
-/// From the start of one poll to that of the next. A simulated member's poll waits for up to a second.
-const POLL_GAP_MAX: Duration = Duration::from_secs(2);
-
 #[derive(Default)]
 struct Member {
-    /// The start of its last poll.
+    /// The start of its last poll. None before the first one since it has subscribed.
     polled: Option<Time>,
-    /// The same for the last one that was late.
-    polled_late: Option<Time>,
-    /// The group and the time of its last assignment, unless it has lost its partitions since.
-    assigned: Option<(u32, Time)>,
+    /// When it was last seen to be late for a poll, or an operation of it failed.
+    late_at: Option<Time>,
+    /// The group, the generation and the time of its last assignment, unless it has lost its partitions since.
+    assigned: Option<(u32, i64, Time)>,
     /// Since when it has owned each key.
     owned: SortedMap<u32, Time>,
 }
 
 /// Finds a violation. After a fault, a member may wait on a dead connection for `reconnection`.
-pub(super) fn violation(calm: &Calm, table: &Table, reconnection: Duration) -> Option<(String, Clue)> {
-    let (ledger, windows) = (Ledger::new(table), calm.windows_of_servers());
-    let mut members = SortedMap::<u32, Member>::new();
-    // By group and key: the process that was given it last, and when.
-    let mut newest = SortedMap::<(u32, u32), (u32, Time)>::new();
+pub(super) fn violation(
+    calm: &Calm,
+    table: &Table,
+    ledger: &Ledger<'_>,
+    poll_gap_max: Duration,
+    reconnection: Duration,
+) -> Option<(String, Clue)> {
+    let windows = calm.windows_of_servers();
+    // By client, because it goes on as another process after an operation with an unknown outcome.
+    let mut members = SortedMap::<&str, Member>::new();
+    // By group and key: the client that was given it last, and when.
+    let mut newest = SortedMap::<(u32, u32), (&str, Time)>::new();
     for row in table.answered().iter().map(|&row| table.row(row)) {
-        let (Some(began), Some(now)) = (row.asked.time, row.told.and_then(|completion| completion.time)) else {
+        let (Some(name), Some(began), Some(now)) =
+            (ledger.client(row).name, row.asked.time, row.told.and_then(|completion| completion.time))
+        else {
             continue;
         };
-        let member = members.entry(row.process).or_default();
+        let member = members.entry(name).or_default();
+        if member.polled.is_some_and(|last| poll_gap_max < now.since(last))
+            || row.kind == Kind::Poll && row.outcome != Outcome::Ok
+        {
+            member.late_at = Some(now);
+        }
         let is_healthy_since = |member: &Member, since: Time| {
-            member.polled_late.is_none_or(|late| late + SETTLED < since)
-                && ledger.client(row).name.is_some_and(|name| !calm.was_held_up(name, before(since, SETTLED)..now))
+            member.late_at.is_none_or(|late| late + SETTLED < since)
+                && !calm.was_held_up(name, before(since, SETTLED)..now)
                 && are_servers_calm(calm, &windows, since..now, SETTLED + reconnection)
         };
         let found = |group: u32, what: String| {
-            let (process, group) = (table.process(row.process), table.groups.get(group));
-            let why = format!("process {process} of group {group} {what}, although nothing had disturbed it");
+            let group = table.groups.get(group);
+            let why = format!("{name} of group {group} {what}, although nothing had disturbed it");
             Some((why, Clue::Assignment { group: Some(group.into()), seen: now }))
         };
         match (row.kind, table.detail(row)) {
-            (Kind::Subscribe, _) => *member = Member::default(),
+            (Kind::Subscribe, _) => *member = Member { late_at: member.late_at, ..Member::default() },
             (Kind::Poll, _) => {
-                if member.polled.replace(began).is_some_and(|last| last + POLL_GAP_MAX < began)
-                    || began + POLL_GAP_MAX < now
-                    || row.outcome != Outcome::Ok
-                {
-                    member.polled_late = Some(now);
-                }
-                let Some((group, _)) = member.assigned else { continue };
-                for (key, _) in table.lists(row).filter(|(_, reads)| !reads.is_empty()) {
-                    if let (Some(&since), Some(&(other, given))) = (member.owned.get(&key), newest.get(&(group, key)))
-                        && other != row.process
+                member.polled = Some(began);
+                let Some((group, ..)) = member.assigned else { continue };
+                // A member gives partitions up in a poll, and only then may another one get them.
+                for (&key, &since) in &member.owned {
+                    if let Some(&(other, given)) = newest.get(&(group, key))
+                        && other != name
                         && given < began
                         && is_healthy_since(member, since)
                     {
-                        let (key, other, given) = (table.keys.get(key), table.process(other), seconds(given));
-                        return found(group, format!("still read {key} after process {other} got it at {given:.3} s"));
+                        let (key, given) = (table.keys.get(key), seconds(given));
+                        return found(group, format!("still owned {key} after {other} got it at {given:.3} s"));
                     }
                 }
             }
-            (Kind::Assigned, Some(Detail::Membership { group, keys, .. })) => {
-                member.assigned = Some((*group, now));
+            // Without a poll, or in the same generation, it only repeats an assignment of unknown age.
+            (Kind::Assigned, Some(Detail::Membership { group, generation, keys })) if member.polled.is_some() => {
+                if member.assigned.is_some_and(|(_, known, _)| known == *generation) && member.owned.len() == keys.len()
+                {
+                    continue;
+                }
+                member.assigned = Some((*group, *generation, now));
                 for &key in keys {
                     if !member.owned.contains_key(&key) {
                         member.owned.insert(key, now);
                         // A member that was held up may report an assignment that it has lost since.
                         newest.remove(&(*group, key));
-                        newest.extend(is_healthy_since(member, now).then_some(((*group, key), (row.process, now))));
+                        newest.extend(is_healthy_since(member, now).then_some(((*group, key), (name, now))));
                     }
                 }
             }
+            (Kind::Assigned, _) => member.late_at = Some(now),
             (Kind::Revoked, Some(Detail::Membership { keys, .. })) => member.owned.retain(|key, _| !keys.contains(key)),
             (Kind::Lost, _) => {
                 member.owned.clear();
-                if let Some((group, since)) = member.assigned.take()
+                if let Some((group, _, since)) = member.assigned.take()
                     && is_healthy_since(member, since)
                 {
                     return found(group, format!("was removed at {:.3} s", seconds(now)));

@@ -31,6 +31,8 @@ pub struct Timeouts {
     pub initial_rebalance_delay: RangeInclusive<Duration>,
     /// `group.consumer.session.timeout.ms`
     pub consumer_session: RangeInclusive<Duration>,
+    /// A group member that begins its polls at most this far apart misses no deadline.
+    pub poll_gap_max: Duration,
     /// A quota, a limit on memory or connections, or slow links may hold responses back. No setting bounds that delay.
     pub may_hold_back: bool,
 }

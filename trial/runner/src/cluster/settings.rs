@@ -13,6 +13,8 @@ use super::CONVERGENCE_DEFAULT;
 
 pub(crate) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
+use crate::workload::member::{HEARTBEAT, POLL_INTERVAL_MAX};
+
 /// Short enough for faults that last seconds.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -57,6 +59,7 @@ pub(crate) fn timeouts_of(scenario: &Spec) -> Timeouts {
         request: range(|config| config.request_timeout),
         initial_rebalance_delay: range(|config| config.groups.initial_rebalance_delay),
         consumer_session: range(|config| config.groups.consumer_session_timeout),
+        poll_gap_max: poll_gap_max(scenario, &configs),
         may_hold_back: changes.any(|change| change.quota.is_some())
             || configs.iter().any(|config| config.memory_bytes_max < Config::default().memory_bytes_max)
             || configs.iter().any(delays_connections)
@@ -74,7 +77,7 @@ pub(crate) struct ClientTimeouts {
     rebalance: Duration,
     /// Until a classic group has noticed that a member is dead, and the others have learned that.
     session: Duration,
-    /// Until a consumer has noticed the partitions that the scenario adds.
+    /// Until a classic group has noticed the partitions that the scenario adds. In KIP-848 the coordinator does that.
     discovery: Duration,
     /// How long a broker may hold back records, and a consumer may back off.
     fetch: Duration,
@@ -87,6 +90,35 @@ impl ClientTimeouts {
     pub(crate) fn reading(&self) -> Duration {
         self.reconnection + self.rebalance + 3 * self.fetch + 2 * self.commit
     }
+}
+
+/// A member hears of a rebalance with its next heartbeat, and must then poll within `max.poll.interval.ms`. Half of
+/// what remains leaves it time to commit.
+fn poll_gap_max(scenario: &Spec, configs: &[Config]) -> Duration {
+    let gap = |poll_interval: Duration, heartbeat: Duration, session: Duration| {
+        if heartbeat + HEARTBEAT <= session { poll_interval.saturating_sub(heartbeat) / 2 } else { Duration::ZERO }
+    };
+    let of_consumer_protocol = |poll_interval| {
+        let all = configs.iter().map(|config| &config.groups);
+        all.map(|one| gap(poll_interval, one.consumer_heartbeat_interval, one.consumer_session_timeout)).min()
+    };
+    let of_member = |properties: Option<Properties>| match properties {
+        Some(own) if own.is_classic() => {
+            let [poll_interval, heartbeat, session] =
+                ["max.poll.interval.ms", "heartbeat.interval.ms", "session.timeout.ms"].map(|name| own.duration(name));
+            Some(gap(poll_interval, heartbeat, session))
+        }
+        Some(own) => of_consumer_protocol(own.duration("max.poll.interval.ms")),
+        None => of_consumer_protocol(POLL_INTERVAL_MAX).min(Some(gap(
+            POLL_INTERVAL_MAX,
+            HEARTBEAT,
+            session_timeout(scenario),
+        ))),
+    };
+    let members = (0..scenario.consumers.len()).filter(|place| scenario.consumers[*place].group.is_some());
+    let members =
+        members.map(|place| scenario.consumer_properties(place)).chain(scenario.pipelines.iter().map(|_| None));
+    members.filter_map(of_member).min().unwrap_or_default()
 }
 
 pub(crate) fn client_timeouts(scenario: &Spec) -> ClientTimeouts {
@@ -105,7 +137,7 @@ pub(crate) fn client_timeouts(scenario: &Spec) -> ClientTimeouts {
     let discovery = longest(&consumers, if adds_partitions { &["metadata.max.age.ms"] } else { &[] });
     ClientTimeouts {
         session: longest(&consumers, &["session.timeout.ms", "heartbeat.interval.ms", "heartbeat.interval.ms"]),
-        discovery,
+        discovery: if consumers.iter().any(Properties::is_classic) { discovery } else { Duration::ZERO },
         delivery: longest(&producers, &["delivery.timeout.ms", "request.timeout.ms", "linger.ms"]),
         reconnection: longest(&producers, &connecting).max(longest(&consumers, &connecting)),
         rebalance: longest(&consumers, &["max.poll.interval.ms", "session.timeout.ms", "request.timeout.ms"])
@@ -155,17 +187,19 @@ pub(crate) fn configuration(scenario: &Spec) -> BTreeMap<String, String> {
     let clients = client_timeouts(scenario);
     let of_clients = [("client.reconnection.ms", clients.reconnection), ("client.fetch.ms", clients.fetch)];
     all.extend(of_clients.into_iter().filter(|(_, time)| !time.is_zero()).map(|(key, time)| (key, time.as_millis())));
+    let slowest =
+        scenario.consumers.iter().map(|plan| plan.works).chain(scenario.pipelines.iter().map(|plan| plan.works));
+    let works = slowest.flatten().map(|works| works.to).max().unwrap_or_default();
     if !clients.rebalance.is_zero() {
-        let slowest =
-            scenario.consumers.iter().map(|plan| plan.works).chain(scenario.pipelines.iter().map(|plan| plan.works));
-        let works = slowest.flatten().map(|works| works.to).max().unwrap_or_default();
         let classic = clients.session.max(session_timeout(scenario));
         let session = |config: &Config| rebalance_time(config).max(classic + config.groups.initial_rebalance_delay);
         let session = configs.iter().map(session).max().unwrap_or_default();
         // A cooperative rebalance has two rounds, and each waits for the members to poll.
         all.insert("group.sessions.ms", (session + 2 * (works + clients.fetch) + clients.discovery).as_millis());
     }
-    let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT) + clients.rebalance;
+    // The usual time for a group to settle has room for two rounds of members that need half of their poll interval.
+    let slow_rounds = 2 * works.min(POLL_INTERVAL_MAX).saturating_sub(POLL_INTERVAL_MAX / 2);
+    let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT) + clients.rebalance.max(slow_rounds);
     for (key, value) in configs.iter().flat_map(|config| of_node(config, session)) {
         let known = all.entry(key).or_insert(value);
         *known = if LOWER_IS_LENIENT.contains(&key) { value.min(*known) } else { value.max(*known) };

@@ -18,8 +18,8 @@ use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
 use super::{ClientHost, Identity, REQUEST_TIMEOUT, WorkloadContext, key_of, like_java, polled, sleep_until};
 use crate::nodes::Life;
 
-const HEARTBEAT: Duration = Duration::from_millis(500);
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
+pub(crate) const HEARTBEAT: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 /// Its heartbeats go on meanwhile.
 const LONG_WORK: Duration = Duration::from_secs(2);
 
@@ -107,7 +107,7 @@ impl ConsumerTask {
                         let usual = self.plan.works.map_or(WORK, |works| one_of(&host, works));
                         let work = if is_long { usual + LONG_WORK } else { usual };
                         host.sleep(work.min(config.poll_interval_max)).await;
-                        if config.poll_interval_max < work {
+                        if config.poll_interval_max <= work {
                             member.trace(MemberEvent::ExceedsPollInterval);
                             host.sleep(work - config.poll_interval_max).await;
                         }
