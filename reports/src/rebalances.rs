@@ -74,6 +74,7 @@ struct Member {
     joining: Option<(Time, &'static str)>,
     /// The place of the rebalance after the last one that it took part in.
     next: usize,
+    assigned_at: Time,
     exceeded_poll_interval: bool,
 }
 
@@ -147,7 +148,7 @@ impl<'a> Group<'a> {
             MemberEvent::Revoked { .. } => cause(None, now, true),
             MemberEvent::Lost { .. } => {
                 let what = if member.exceeded_poll_interval { "exceeded max.poll.interval.ms" } else { "timed out" };
-                cause(Some(what), Time::ZERO, false);
+                cause(Some(what), member.assigned_at, false);
                 member.joining = Some((now, "rejoined"));
             }
             MemberEvent::Assigned { generation, gained, .. } => self.assign(name, now, generation, gained),
@@ -196,7 +197,7 @@ impl<'a> Group<'a> {
                 has_gains,
             });
         }
-        (member.next, member.exceeded_poll_interval) = (place + 1, false);
+        (member.next, member.assigned_at, member.exceeded_poll_interval) = (place + 1, now, false);
         let (formed, rebalance) = (self.all[0].first_assigned, &mut self.all[place]);
         match joining {
             // It has its old place back, without a rebalance.

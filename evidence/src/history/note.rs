@@ -39,6 +39,8 @@ pub enum Note {
         topics: Vec<String>,
         #[serde(default)]
         resets_to_latest: bool,
+        #[serde(default)]
+        starts_at_latest: bool,
     },
     /// The client checks the cluster, and is no part of the workload.
     Probe { client: String },

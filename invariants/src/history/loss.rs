@@ -183,9 +183,12 @@ fn final_fate(case: &Case<'_>, ends: &[Ends], row: &Row, sent: Sent) -> Option<F
     }
     // Another attempt may have written a copy that has lasted.
     let has_other_copy = read_at.is_some() && read_at != sent.offset();
-    if !has_other_copy
-        && (ledger.discarded(row, sent).is_some() || is_in_final_read.is_some() && ledger.dropped(row, sent).is_some())
-    {
+    // An election cannot lose a record that had been deleted before it.
+    let is_discarded = ledger.discarded(row, sent).is_some_and(|election| {
+        let start = ledger.traced_start(case.table.records.key(sent.record), election.at);
+        !sent.offset().is_some_and(|offset| Some(offset) < start && offset < log.start)
+    });
+    if !has_other_copy && (is_discarded || is_in_final_read.is_some() && ledger.dropped(row, sent).is_some()) {
         return Some(Fate::Discarded);
     }
     let may_be_deleted = match [sent.offset(), read_at] {

@@ -82,26 +82,42 @@ pub(super) struct Reader<'a> {
     clients: SortedSet<&'a str>,
     pub(super) topics: SortedSet<&'a str>,
     resets_to_latest: bool,
+    starts_at_latest: bool,
 }
 
 impl<'a> Reader<'a> {
     pub(super) fn all(table: &'a Table) -> impl Iterator<Item = Reader<'a>> {
         let mut readers: SortedMap<&str, Reader<'_>> = SortedMap::new();
         for note in &table.notes {
-            if let Note::Consumer { client, group, topics, resets_to_latest } = note {
+            if let Note::Consumer { client, group, topics, resets_to_latest, starts_at_latest } = note {
                 let name = group.as_ref().unwrap_or(client);
                 let reader = readers.entry(name).or_insert_with(|| Reader { name, ..Reader::default() });
                 reader.clients.insert(client);
                 reader.topics.extend(topics.iter().map(String::as_str));
                 reader.resets_to_latest |= resets_to_latest;
+                reader.starts_at_latest |= starts_at_latest;
             }
         }
         readers.into_values()
     }
 
+    /// True if it began at the end of the log when that had this record already.
+    fn starts_after(&self, record: &Written, polling: &Range<Time>) -> bool {
+        self.starts_at_latest && record.acknowledged.is_some_and(|at| at < polling.start)
+    }
+
     fn has(&self, client: Option<&str>) -> bool {
         client.is_some_and(|client| self.clients.contains(client))
     }
+}
+
+/// What one reader got.
+struct Reads<'a> {
+    /// By record: how often, and when first.
+    deliveries: &'a [u32],
+    first: &'a [Option<Time>],
+    /// From its first poll to its last. None for a share group.
+    polling: Option<&'a Range<Time>>,
 }
 
 /// A record that was sent, except in an aborted transaction.
@@ -171,11 +187,16 @@ impl Counter<'_> {
             }
         }
         let partitions = || written.iter().filter(|records| reader.topics.contains(self.topic(records[0].record)));
-        partitions().for_each(|records| self.count_missed(reader, records, &deliveries, &first_reads, &mut reading));
+        let reads = Reads { deliveries: &deliveries, first: &first_reads, polling: polling.as_ref() };
+        partitions().for_each(|records| self.count_missed(reader, records, &reads, &mut reading));
 
         let Some(polling) = polling else { return reading };
         let (from, mut delays) = (started.unwrap_or(polling.start), Delays::default());
-        partitions().for_each(|records| delays.add(records, &first_reads, from..polling.end, &self.is_workload));
+        let is_due = |one: &Written| {
+            let is_read = first_reads[one.record as usize].is_some();
+            self.is_workload[one.record as usize] && (is_read || !reader.starts_after(one, &polling))
+        };
+        partitions().for_each(|records| delays.add(records, &first_reads, from..polling.end, &is_due));
         delays.latencies.sort_unstable();
         delays.lag.sort_unstable();
         let lags = delays.lag.iter().scan(0, |lag, (_, change)| {
@@ -210,8 +231,7 @@ impl Counter<'_> {
         &self,
         reader: &Reader<'_>,
         records: &[Written],
-        deliveries: &[u32],
-        first_reads: &[Option<Time>],
+        &Reads { deliveries, first: first_reads, polling }: &Reads<'_>,
         reading: &mut Reading,
     ) {
         let (key, is_read) =
@@ -233,6 +253,10 @@ impl Counter<'_> {
                 let start = passed.and_then(|at| self.ledger.traced_start(key, at)).unwrap_or(log.start);
                 let reason = match one.offset {
                     Some(offset) if read_offsets.contains(&offset) => Skip::OffsetReused,
+                    _ if polling.is_some_and(|polling| polling.end < one.sent) => Skip::StoppedEarlier,
+                    _ if polling.is_some_and(|polling| reader.starts_after(one, polling)) => {
+                        if reader.resets_to_latest { Skip::ResetToLatest } else { Skip::StartedLater }
+                    }
                     Some(offset) if offset < start => Skip::Deleted,
                     // An unclean election can lower the log start again.
                     Some(offset) if is_uncompacted && log.start <= offset && log.is_gone(offset) => Skip::Deleted,
@@ -274,7 +298,13 @@ struct Delays {
 
 impl Delays {
     /// Adds the records of one partition that were waiting in `period`.
-    fn add(&mut self, records: &[Written], first_reads: &[Option<Time>], period: Range<Time>, is_workload: &[bool]) {
+    fn add(
+        &mut self,
+        records: &[Written],
+        first_reads: &[Option<Time>],
+        period: Range<Time>,
+        is_due: &dyn Fn(&Written) -> bool,
+    ) {
         let read_at = |one: &Written| first_reads[one.record as usize];
         let reads: SortedSet<Time> = records.iter().filter_map(read_at).collect();
         // A record that is never read waits until a later one is.
@@ -283,7 +313,7 @@ impl Delays {
             passed = read_at(one).unwrap_or(passed);
             // What was written while the group formed counts only if it is still waiting afterwards.
             let is_first_backlog = one.sent < period.start && passed < period.start + CATCH_UP;
-            if !is_workload[one.record as usize] || period.end <= one.sent || is_first_backlog {
+            if !is_due(one) || period.end <= one.sent || is_first_backlog {
                 continue;
             }
             let sent = one.sent.max(period.start);

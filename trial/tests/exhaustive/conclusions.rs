@@ -327,3 +327,44 @@ fn a_group_that_loses_its_coordinator_while_it_forms_is_not_held_up_by_a_retenti
     let what = &harms.last().unwrap().what;
     assert!(what.contains("includes the fault \"power loss of coordinator of g") && !what.contains("other"), "{what}");
 }
+
+#[test]
+fn a_reader_does_not_wait_for_records_from_before_or_after_its_time() {
+    let early = "cluster.duration = '30s'\ntopics = [{ name = 'a' }]\nproducers = [{ topic = 'a', rate = '8/s', for = '5s' }]
+        consumers = [{ topics = ['a'], from = 'latest', starts = '10s' }]\nchanges = [{ at = '25s', delete_records = 'a' }]";
+    let harms = Vec::from_iter(conclusion(early).harms.into_iter().map(|harm| harm.what));
+    assert_eq!(harms, ["consumer 1 never read 40 records of a, because it started or resumed after them"]);
+    let late =
+        "cluster = { like = 'kafka', duration = '30s' }\nconsumers = [{ topics = ['a'], group = 'g', for = '10s' }]
+        changes = [{ at = '20s', add_partitions = { topic = 'a', to = 4 } }]";
+    let harms = conclusion(&format!("{ORDERS}{late}")).harms;
+    assert!(harms.iter().all(|harm| !harm.what.contains("auto.offset.reset")), "{harms:?}");
+}
+
+#[test]
+fn classic_members_keep_their_ids_when_their_group_becomes_a_classic_group_again() {
+    let text = "cluster = { like = 'kafka', duration = '40s' }\ntopics = [{ name = 'a', partitions = 4 }]
+        producers = [{ topic = 'a', rate = '5/s' }]
+        consumers = [
+            { topics = ['a'], group = 'g', count = 2 },
+            { topics = ['a'], group = 'g', protocol = 'consumer', starts = '10s', for = '15s', count = 2 },
+        ]";
+    let Finished { run, history, .. } = run(text, 1);
+    assert_eq!(run.disappointments(), [""; 0]);
+    assert!(Conclusion::of(&run, &history).amount(HarmKind::WithoutReads) < 10_000);
+}
+
+#[test]
+fn the_wait_in_a_poll_does_not_count_towards_the_poll_interval() {
+    let text = "cluster.duration = '30s'\ntopics = [{ name = 'a' }]\nproducers = [{ topic = 'a', rate = '1/s' }]
+        consumers = [{ topics = ['a'], group = 'g', count = 2, config = { 'max.poll.interval.ms' = 600 } }]";
+    let operations = run(text, 1).history.operations;
+    assert!(!operations.iter().any(|line| matches!(line.action, Action::Lost(_))));
+}
+
+#[test]
+fn an_election_does_not_lose_records_that_were_deleted_before() {
+    let Finished { run, history, .. } =
+        run(include_str!("found/deleted-before-an-election.toml").split_once('\n').unwrap().1, 1);
+    assert_eq!(Conclusion::of(&run, &history).amount(HarmKind::Lost), 0);
+}

@@ -175,6 +175,7 @@ impl Starter<'_> {
             group: group.cloned(),
             topics: topics.to_vec(),
             resets_to_latest,
+            starts_at_latest: from == ReadFrom::Latest,
         });
     }
 
