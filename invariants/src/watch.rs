@@ -399,7 +399,10 @@ impl Watch {
         let in_rebalance = sessions.map_or(after_faults, |sessions| after_faults.min(sessions + reconnection));
         let punctual = self.world.timeouts.as_ref().filter(|one| !one.may_hold_back && !self.world.has_rare_paths);
         let poll_gap_max = punctual.map(|timeouts| timeouts.poll_gap_max);
-        let longer = groups_settle::Longer { at_first, after_faults, in_rebalance, reconnection, poll_gap_max };
+        let rounds = self.world.orders.configured_duration("group.rounds.ms").filter(|_| punctual.is_some());
+        let while_all_live = rounds.map_or(at_first, |rounds| rounds.min(at_first));
+        let longer =
+            groups_settle::Longer { while_all_live, at_first, after_faults, in_rebalance, reconnection, poll_gap_max };
         verdicts.push(match self.world.orders.configured("connections.wait") {
             Some(_) => groups_settle::behind_a_connection_limit(),
             None => groups_settle::judge(&self.calm, table, longer, &mut clues),

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use evidence::audit::Audit;
 use evidence::internal::MemberEvent;
 use evidence::{Annotation, Entry, What};
 use model::Time;
@@ -76,6 +77,8 @@ struct Member {
     next: usize,
     assigned_at: Time,
     exceeded_poll_interval: bool,
+    /// Its last refused heartbeat got ILLEGAL_GENERATION, so the coordinator still knew it.
+    missed_generation: bool,
 }
 
 #[derive(Default)]
@@ -99,6 +102,12 @@ pub(crate) fn groups(entries: &[Entry]) -> BTreeMap<String, Group<'_>> {
             What::FaultBegan { .. } => groups.values_mut().for_each(|group| _ = group.disturbed.get_or_insert(*time)),
             What::NodeCrashed | What::PowerLost | What::NodeStopped { .. } => {
                 groups.values_mut().for_each(|group| group.depart(&node.0, *time, "died and timed out"));
+            }
+            what if let Some(Audit::Refused { key, request, error }) = Audit::of(what) => {
+                let member = groups.get_mut(&key).and_then(|group| group.members.get_mut(&*node.0));
+                if let Some(member) = member.filter(|_| request == "Heartbeat") {
+                    member.missed_generation = error == "IllegalGeneration";
+                }
             }
             what if let Some(Annotation::Member { group, event }) = what.annotation() => {
                 let group = groups.entry(group).or_default();
@@ -147,9 +156,13 @@ impl<'a> Group<'a> {
             MemberEvent::ExceedsPollInterval => member.exceeded_poll_interval = true,
             MemberEvent::Revoked { .. } => cause(None, now, true),
             MemberEvent::Lost { .. } => {
-                let what = if member.exceeded_poll_interval { "exceeded max.poll.interval.ms" } else { "timed out" };
+                let what = match member {
+                    Member { exceeded_poll_interval: true, .. } => "exceeded max.poll.interval.ms",
+                    Member { missed_generation: true, .. } => "missed a generation",
+                    _ => "timed out",
+                };
                 cause(Some(what), member.assigned_at, false);
-                member.joining = Some((now, "rejoined"));
+                (member.joining, member.missed_generation) = (Some((now, "rejoined")), false);
             }
             MemberEvent::Assigned { generation, gained, .. } => self.assign(name, now, generation, gained),
             _ => {}

@@ -199,6 +199,10 @@ impl Calm {
         }
     }
 
+    pub(super) fn first_holdup(&self) -> Option<Time> {
+        self.holdups.first().map(|(_, time)| *time)
+    }
+
     /// Both ends of the period count.
     pub(super) fn was_held_up(&self, client: &str, Range { start, end }: Range<Time>) -> bool {
         self.holdups.iter().any(|(node, time)| *node.0 == *client && (start..=end).contains(time))

@@ -53,6 +53,8 @@ struct Member {
 /// By how much the timeouts of groups exceed the simulator's defaults.
 #[derive(Clone, Copy)]
 pub(crate) struct Longer {
+    /// Until a member ends, is held up or is removed, the group waits for no session.
+    pub(crate) while_all_live: Duration,
     /// Until the first fault of a server or of the network, no request is lost, and only sessions must expire.
     pub(crate) at_first: Duration,
     pub(crate) after_faults: Duration,
@@ -72,25 +74,31 @@ impl Member {
 }
 
 pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clues) -> Verdict {
-    let members = members(table);
+    let (members, written) = (members(table), first_writes(table));
     let mut unrest: Vec<Time> = calm.unrest().to_vec();
     unrest.extend(members.iter().flat_map(|(_, member)| member.joined.iter().copied().chain([member.last])));
     unrest.sort_unstable();
+    let departures = members.iter().flat_map(|(_, one)| one.removals.iter().map(|gone| gone.start).chain([one.last]));
+    let first_departure = departures.chain(calm.first_holdup()).min();
     let mut judged = 0_u64;
     let ledger = Ledger::new(table);
     let mut broken =
         longer.poll_gap_max.and_then(|gap| healthy_members::violation(calm, table, &ledger, gap, longer.reconnection));
     for (from, to) in calm.windows_of_servers() {
         let rebalance_max = SETTLED + longer.in_rebalance;
-        let longer = if from == Time::ZERO { longer.at_first } else { longer.after_faults };
+        let longer = |end: Time| match from {
+            Time::ZERO if first_departure.is_none_or(|at| end <= at) => longer.while_all_live,
+            Time::ZERO => longer.at_first,
+            _ => longer.after_faults,
+        };
         let within = unrest.iter().copied().filter(|time| from < *time && *time < to);
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
         for stretch in bounds.windows(2) {
             broken = broken.or_else(|| removed(table, &members, stretch[0] + SETTLED..stretch[1]));
             broken = broken.or_else(|| endless_rebalance(calm, stretch[0]..stretch[1], rebalance_max));
         }
-        for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer < stretch[1] - stretch[0]) {
-            let (settled, end) = (stretch[0] + SETTLED + longer, stretch[1]);
+        for stretch in bounds.windows(2).filter(|stretch| SETTLED + longer(stretch[1]) < stretch[1] - stretch[0]) {
+            let (settled, end) = (stretch[0] + SETTLED + longer(stretch[1]), stretch[1]);
             broken = broken.or_else(|| never_formed(calm, table, &ledger, &members, settled..end));
             for group in members.iter().filter_map(|(_, member)| member.group).collect::<SortedSet<u32>>() {
                 let present = || {
@@ -101,7 +109,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, longer: Longer, clues: &mut Clue
                 }
                 judged += 1;
                 broken = broken.or_else(|| disturbed(table, present(), group, (settled, end)));
-                broken = broken.or_else(|| unowned(table, present(), &members, group, end));
+                broken = broken.or_else(|| unowned(table, present(), (&members, &written), group, end));
             }
         }
     }
@@ -194,7 +202,7 @@ fn endless_rebalance(calm: &Calm, period: Range<Time>, wait_max: Duration) -> Op
 fn unowned<'a>(
     table: &Table,
     present: impl Iterator<Item = &'a (u32, Member)>,
-    members: &[(u32, Member)],
+    (members, written): (&[(u32, Member)], &SortedMap<u32, Time>),
     group: u32,
     end: Time,
 ) -> Option<(String, Clue)> {
@@ -203,6 +211,11 @@ fn unowned<'a>(
         wanted.extend(&member.wants);
         had.extend(member.had_before(end).into_iter().flatten());
     }
+    // A member lists its keys when it subscribes. A write shows that a topic has got another partition since.
+    let topic = |key: u32| table.keys.get(key).rsplit_once('/').map(|(topic, _)| topic);
+    let topics: SortedSet<_> = wanted.iter().map(|key| topic(*key)).collect();
+    let added = written.iter().filter(|(key, at)| **at < end && topics.contains(&topic(**key)));
+    wanted.extend(added.map(|(key, _)| *key));
     let lacking = wanted.difference(&had).next()?;
     let owner = last_owner(members, group, *lacking, end);
     let last = owner.map_or_else(
@@ -229,6 +242,18 @@ fn last_owner(members: &[(u32, Member)], group: u32, key: u32, end: Time) -> Opt
         Some((*process, gave_up.unwrap_or(member.last), gave_up.is_some()))
     });
     owners.max_by_key(|(_, until, _)| *until)
+}
+
+/// When each key first acknowledged a write.
+fn first_writes(table: &Table) -> SortedMap<u32, Time> {
+    let mut first = SortedMap::new();
+    for row in table.answered().iter().map(|&row| table.row(row)).filter(|row| row.outcome == Outcome::Ok) {
+        let Some(time) = row.told.and_then(|completion| completion.time) else { continue };
+        for sent in table.sends(row).iter().filter(|sent| sent.offset().is_some()) {
+            first.entry(table.records.key(sent.record)).or_insert(time);
+        }
+    }
+    first
 }
 
 /// Every member with its process. A process that subscribes again, as after it was fenced, is a new member.

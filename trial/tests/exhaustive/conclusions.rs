@@ -351,7 +351,9 @@ fn classic_members_keep_their_ids_when_their_group_becomes_a_classic_group_again
         ]";
     let Finished { run, history, .. } = run(text, 1);
     assert_eq!(run.disappointments(), [""; 0]);
-    assert!(Conclusion::of(&run, &history).amount(HarmKind::WithoutReads) < 10_000);
+    let conclusion = Conclusion::of(&run, &history);
+    assert!(conclusion.amount(HarmKind::WithoutReads) < 10_000);
+    assert!(conclusion.harms.iter().any(|harm| harm.what.contains("missed a generation")), "{conclusion:?}");
 }
 
 #[test]

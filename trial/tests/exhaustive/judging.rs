@@ -327,7 +327,9 @@ fn a_group_is_judged_while_its_members_come_and_go() {
         faults = [{ at = '5s', power_loss = 'broker 1', for = '2s' }, { at = '40s', crash = 'consumer 1.1', for = '5s' }]";
     let slow = joins.replacen("group = 'g'", "group = 'g', works = '20s'", 1);
     let leave = "consumers = [{ topics = ['a'], group = 'g', count = 3, for = '55s' }]";
+    let grows = format!("{leave}\nchanges = [{{ at = '5s', add_partitions = {{ topic = 'a', to = 4 }} }}]");
     for (text, bug) in [
+        (group("consumer", &grows), "grown-topic-unnoticed"),
         (group("consumer", joins), "given-before-given-up"),
         (group("consumer", &slow), "given-before-given-up"),
         (group("classic", leave).replace("like = 'kafka', ", ""), "anybody-assigns"),

@@ -77,6 +77,8 @@ pub(crate) struct ClientTimeouts {
     rebalance: Duration,
     /// Until a classic group has noticed that a member is dead, and the others have learned that.
     session: Duration,
+    /// Until a classic member has heard of a rebalance.
+    heartbeat: Duration,
     /// Until a classic group has noticed the partitions that the scenario adds. In KIP-848 the coordinator does that.
     discovery: Duration,
     /// How long a broker may hold back records, and a consumer may back off.
@@ -137,6 +139,7 @@ pub(crate) fn client_timeouts(scenario: &Spec) -> ClientTimeouts {
     let discovery = longest(&consumers, if adds_partitions { &["metadata.max.age.ms"] } else { &[] });
     ClientTimeouts {
         session: longest(&consumers, &["session.timeout.ms", "heartbeat.interval.ms", "heartbeat.interval.ms"]),
+        heartbeat: longest(&consumers, &["heartbeat.interval.ms"]),
         discovery: if consumers.iter().any(Properties::is_classic) { discovery } else { Duration::ZERO },
         delivery: longest(&producers, &["delivery.timeout.ms", "request.timeout.ms", "linger.ms"]),
         reconnection: longest(&producers, &connecting).max(longest(&consumers, &connecting)),
@@ -194,8 +197,14 @@ pub(crate) fn configuration(scenario: &Spec) -> BTreeMap<String, String> {
         let classic = clients.session.max(session_timeout(scenario));
         let session = |config: &Config| rebalance_time(config).max(classic + config.groups.initial_rebalance_delay);
         let session = configs.iter().map(session).max().unwrap_or_default();
+        let heartbeats = |Config { groups, .. }: &Config| {
+            3 * groups.consumer_heartbeat_interval.max(clients.heartbeat) + 2 * groups.initial_rebalance_delay
+        };
+        let heartbeats = configs.iter().map(heartbeats).max().unwrap_or_default();
         // A cooperative rebalance has two rounds, and each waits for the members to poll.
-        all.insert("group.sessions.ms", (session + 2 * (works + clients.fetch) + clients.discovery).as_millis());
+        let rounds = 2 * (works + clients.fetch) + clients.discovery;
+        all.insert("group.sessions.ms", (session + rounds).as_millis());
+        all.insert("group.rounds.ms", (heartbeats + rounds).as_millis());
     }
     // The usual time for a group to settle has room for two rounds of members that need half of their poll interval.
     let slow_rounds = 2 * works.min(POLL_INTERVAL_MAX).saturating_sub(POLL_INTERVAL_MAX / 2);

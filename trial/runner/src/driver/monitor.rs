@@ -14,7 +14,7 @@ use sim::Confined;
 use super::{Clients, Options};
 use crate::cluster;
 use crate::cluster::claims;
-use crate::faults::{mend_only_copies, spare_last_copies};
+use crate::faults::{restore_only_copies, spare_last_copies};
 use crate::nodes::{Nodes, stored_logs};
 use crate::real::RealCluster;
 use crate::results::WORKLOAD_BEGINS;
@@ -177,7 +177,7 @@ impl Monitor {
                 && let Some(state) = view.partition(&name)
             {
                 spare_last_copies(&name, state, &servers);
-                mend_only_copies(&name, state, &servers, &view);
+                restore_only_copies(&name, state, &servers, &view);
             }
         });
     }

@@ -72,7 +72,7 @@ pub(crate) fn spare_last_copies(name: &PartitionName, state: &PartitionState, no
 
 /// The last good copy may leave the in-sync set before it has fetched batches that the others have written badly. Those
 /// are committed next, so this undoes the damage in one of the logs.
-pub(crate) fn mend_only_copies(name: &PartitionName, state: &PartitionState, nodes: &Nodes, view: &ClusterView) {
+pub(crate) fn restore_only_copies(name: &PartitionName, state: &PartitionState, nodes: &Nodes, view: &ClusterView) {
     let members = |ids: Vec<BrokerId>| ids.into_iter().filter_map(|id| nodes.member_of(id));
     let intact_end = |member| {
         let directory = nodes.log_directory(member, name);

@@ -25,7 +25,7 @@ pub mod words;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub(crate) use damage_limits::{may_replace_disk, mend_only_copies, spare_last_copies};
+pub(crate) use damage_limits::{may_replace_disk, restore_only_copies, spare_last_copies};
 pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
 use evidence::{Effect, Recorder, What};
 use model::Time;
