@@ -361,6 +361,16 @@ fn a_member_at_the_limit_of_its_own_settings_may_be_removed() {
 }
 
 #[test]
+fn a_member_that_dies_in_a_rebalance_holds_its_group_up_for_a_second_session() {
+    passes(
+        "cluster = { like = 'kafka', duration = '30s' }\ntopics = [{ name = 'a', partitions = 3 }]
+        producers = [{ topic = 'a', rate = '2/s' }]
+        consumers = [{ topics = ['a'], group = 'g', count = 3, config = { 'session.timeout.ms' = 120000 } }]
+        faults = [{ at = '10s', crash = 'consumer 1.1', for = '2s' }, { at = '20s', crash = 'consumer 1.2', for = '2s' }]",
+    );
+}
+
+#[test]
 fn a_new_coordinator_has_no_reason_to_refuse_requests() {
     let text = format!("faults = [{{ at = '5s', crash = 'coordinator of g', for = '2s' }}]{ONE_TOPIC}");
     let text = format!("cluster.duration = '30s'\n{text}");

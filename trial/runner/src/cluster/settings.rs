@@ -193,8 +193,10 @@ pub(crate) fn configuration(scenario: &Spec) -> BTreeMap<String, String> {
     let slowest =
         scenario.consumers.iter().map(|plan| plan.works).chain(scenario.pipelines.iter().map(|plan| plan.works));
     let works = slowest.flatten().map(|works| works.to).max().unwrap_or_default();
+    // A classic member that dies while its JoinGroup waits is part of the next generation. So two sessions can expire
+    // one after the other.
     if !clients.rebalance.is_zero() {
-        let classic = clients.session.max(session_timeout(scenario));
+        let classic = 2 * clients.session.max(session_timeout(scenario));
         let session = |config: &Config| rebalance_time(config).max(classic + config.groups.initial_rebalance_delay);
         let session = configs.iter().map(session).max().unwrap_or_default();
         let heartbeats = |Config { groups, .. }: &Config| {
@@ -208,7 +210,8 @@ pub(crate) fn configuration(scenario: &Spec) -> BTreeMap<String, String> {
     }
     // The usual time for a group to settle has room for two rounds of members that need half of their poll interval.
     let slow_rounds = 2 * works.min(POLL_INTERVAL_MAX).saturating_sub(POLL_INTERVAL_MAX / 2);
-    let session = session_timeout(scenario).saturating_sub(SESSION_TIMEOUT) + clients.rebalance.max(slow_rounds);
+    let sessions = 2 * session_timeout(scenario).saturating_sub(SESSION_TIMEOUT) + clients.session;
+    let session = sessions + clients.rebalance.max(slow_rounds);
     for (key, value) in configs.iter().flat_map(|config| of_node(config, session)) {
         let known = all.entry(key).or_insert(value);
         *known = if LOWER_IS_LENIENT.contains(&key) { value.min(*known) } else { value.max(*known) };
