@@ -125,8 +125,8 @@ impl Disturbance {
         time.0 + MARGIN_NANOS < self.period.start.0
     }
 
-    /// One that hit the victim itself, or else the one that began nearest to `time`. A fault of brokers without a replica
-    /// of the victim's partition comes last. Any of the others may be the cause too, so the text counts them.
+    /// One that hit the victim itself, or else the one that began nearest to `time`. A fault of brokers without a
+    /// replica of the victim's partition comes last. Any of the others may be the cause too, so the text counts them.
     fn likeliest(
         run: &Run,
         all: Vec<Disturbance>,

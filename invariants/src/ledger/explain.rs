@@ -208,8 +208,8 @@ impl<'a> Ledger<'a> {
         self.loss(row, sent).or(disturbance.map(|one| (Excuse::NotAcknowledged, one.start)))
     }
 
-    /// A fault that destroyed records below `offset` while `record` was in doubt. If its first attempt was among them, its
-    /// retry follows the records that were sent after it.
+    /// A fault that destroyed records below `offset` while `record` was in doubt. If its first attempt was among them,
+    /// its retry follows the records that were sent after it.
     fn destroyed_attempt(&self, record: u32, offset: i64) -> Option<Allowance> {
         let sending = period(self.send(record).filter(|_| 0 < self.retries_in_doubt(record))?.0);
         let (_, at) =

@@ -16,8 +16,8 @@ use scenarios::{Cluster, ConfigValue, Fault, FaultKind, NodeFault, OperatorFault
 use server::{Config, Listener, Voter};
 
 pub(crate) use self::settings::{
-    UNCLEAN_ELECTION, allowed_session_timeout, client_timeouts, configuration, convergence_max, session_timeout,
-    timeouts_of, topic_settings,
+    HEARTBEAT, POLL_INTERVAL_MAX, UNCLEAN_ELECTION, allowed_session_timeout, client_timeouts, configuration,
+    convergence_max, session_timeout, timeouts_of, topic_settings,
 };
 
 /// The port of every node of a simulated cluster.

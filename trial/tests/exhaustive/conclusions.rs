@@ -310,11 +310,17 @@ fn failed_sends_name_the_fault_of_their_own_producer_or_partition() {
     let failed = |text: &str| conclusion(text).harms.into_iter().find(|harm| harm.kind == HarmKind::Failed).unwrap();
     let crashes = "cluster = { like = 'kafka', duration = '30s' }\ntopics = [{ name = 'a' }]
         producers = [{ topic = 'a', rate = '20/s' }]
-        faults = [{ at = '5s', crash = 'leader of a/0', for = '20s' }, { at = '10s', crash = 'producer 1', for = '5s' }]";
+        faults = [
+            { at = '5s', crash = 'leader of a/0', for = '20s' },
+            { at = '10s', crash = 'producer 1', for = '5s' },
+        ]";
     assert!(failed(crashes).what.contains("after the fault \"crash of producer 1\","), "{:?}", failed(crashes));
     let elsewhere = "cluster = { brokers = 5, duration = '30s' }\nproducers = [{ topic = 'a', rate = '20/s' }]
         topics = [{ name = 'a', assignment = [[1, 2, 3]] }]
-        faults = [{ at = '10s', pause = 'broker 1', for = '15s' }, { at = '10020ms', restart = 'broker 5', for = '5s' }]";
+        faults = [
+            { at = '10s', pause = 'broker 1', for = '15s' },
+            { at = '10020ms', restart = 'broker 5', for = '5s' },
+        ]";
     assert!(failed(elsewhere).what.contains("pause of broker 1"), "{:?}", failed(elsewhere));
 }
 
@@ -330,8 +336,10 @@ fn a_group_that_loses_its_coordinator_while_it_forms_is_not_held_up_by_a_retenti
 
 #[test]
 fn a_reader_does_not_wait_for_records_from_before_or_after_its_time() {
-    let early = "cluster.duration = '30s'\ntopics = [{ name = 'a' }]\nproducers = [{ topic = 'a', rate = '8/s', for = '5s' }]
-        consumers = [{ topics = ['a'], from = 'latest', starts = '10s' }]\nchanges = [{ at = '25s', delete_records = 'a' }]";
+    let early = "cluster.duration = '30s'\ntopics = [{ name = 'a' }]
+        producers = [{ topic = 'a', rate = '8/s', for = '5s' }]
+        consumers = [{ topics = ['a'], from = 'latest', starts = '10s' }]
+        changes = [{ at = '25s', delete_records = 'a' }]";
     let harms = Vec::from_iter(conclusion(early).harms.into_iter().map(|harm| harm.what));
     assert_eq!(harms, ["consumer 1 never read 40 records of a, because it started or resumed after them"]);
     let late =

@@ -324,7 +324,10 @@ fn a_group_is_judged_while_its_members_come_and_go() {
     };
     let joins = "consumers = [{ topics = ['a'], group = 'g' }, { topics = ['a'], group = 'g', starts = '11s' }]";
     let crashes = "consumers = [{ topics = ['a'], group = 'g', count = 2 }]
-        faults = [{ at = '5s', power_loss = 'broker 1', for = '2s' }, { at = '40s', crash = 'consumer 1.1', for = '5s' }]";
+        faults = [
+            { at = '5s', power_loss = 'broker 1', for = '2s' },
+            { at = '40s', crash = 'consumer 1.1', for = '5s' },
+        ]";
     let slow = joins.replacen("group = 'g'", "group = 'g', works = '20s'", 1);
     let leave = "consumers = [{ topics = ['a'], group = 'g', count = 3, for = '55s' }]";
     let grows = format!("{leave}\nchanges = [{{ at = '5s', add_partitions = {{ topic = 'a', to = 4 }} }}]");
@@ -366,7 +369,10 @@ fn a_member_that_dies_in_a_rebalance_holds_its_group_up_for_a_second_session() {
         "cluster = { like = 'kafka', duration = '30s' }\ntopics = [{ name = 'a', partitions = 3 }]
         producers = [{ topic = 'a', rate = '2/s' }]
         consumers = [{ topics = ['a'], group = 'g', count = 3, config = { 'session.timeout.ms' = 120000 } }]
-        faults = [{ at = '10s', crash = 'consumer 1.1', for = '2s' }, { at = '20s', crash = 'consumer 1.2', for = '2s' }]",
+        faults = [
+            { at = '10s', crash = 'consumer 1.1', for = '2s' },
+            { at = '20s', crash = 'consumer 1.2', for = '2s' },
+        ]",
     );
 }
 

@@ -147,8 +147,8 @@ impl<H: Host> Membership<H> {
         Ok(None)
     }
 
-    /// After ILLEGAL_GENERATION the member id is still valid. With a new one, the rebalance would wait for the session of
-    /// the old one to expire.
+    /// After ILLEGAL_GENERATION the member id is still valid. With a new one, the rebalance would wait for the session
+    /// of the old one to expire.
     fn reset_standing(&mut self, code: ErrorCode) {
         self.standing.generation = -1;
         if code != ErrorCode::IllegalGeneration {

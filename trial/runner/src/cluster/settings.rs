@@ -13,10 +13,11 @@ use super::CONVERGENCE_DEFAULT;
 
 pub(crate) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
-use crate::workload::member::{HEARTBEAT, POLL_INTERVAL_MAX};
-
 /// Short enough for faults that last seconds.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(3);
+/// Of a group member without client properties.
+pub(crate) const HEARTBEAT: Duration = Duration::from_millis(500);
+pub(crate) const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 
 /// The coordinator probe commits less metadata than this with an offset.
 const PROBE_METADATA_BYTES_MAX: usize = 16;

@@ -16,10 +16,9 @@ use scenarios::{Commits, Range, ReadFrom};
 
 use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
 use super::{ClientHost, Identity, REQUEST_TIMEOUT, WorkloadContext, key_of, like_java, polled, sleep_until};
+use crate::cluster::{HEARTBEAT, POLL_INTERVAL_MAX};
 use crate::nodes::Life;
 
-pub(crate) const HEARTBEAT: Duration = Duration::from_millis(500);
-pub(crate) const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 /// Its heartbeats go on meanwhile.
 const LONG_WORK: Duration = Duration::from_secs(2);
 

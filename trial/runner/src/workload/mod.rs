@@ -15,7 +15,7 @@ pub mod final_logs;
 pub(crate) mod job;
 pub(crate) mod like_java;
 pub(crate) mod log_dir_moves;
-pub(crate) mod member;
+mod member;
 pub(crate) mod old_producer;
 pub(crate) mod phases;
 pub(crate) mod pipeline;
