@@ -58,15 +58,17 @@ impl<H: Host> State<H> {
         let start = self.log.start();
         let Some(remote) = self.enabled_remote().filter(|_| fetch.log_start < start) else { return fetch };
         // The remote log has no epochs below its start, so a follower that starts earlier needs other evidence.
-        let agrees_at_remote_start = remote.start <= fetch.log_start
+        // So does one with another last epoch if no local batch is left to compare: it may differ below `start`.
+        let last_uploaded = remote.epochs.epoch_at(start.plus(-1)).filter(|_| start <= remote.end);
+        let has_older_batch =
+            self.log.epochs().epoch_at(start).is_some_and(|epoch| epoch < self.replica.leader_epoch());
+        let is_comparable = has_older_batch || last_uploaded.is_none_or(|epoch| epoch == fetch.last_epoch);
+        let agrees = remote.start <= fetch.log_start && is_comparable
             || remote.leader_epoch <= fetch.last_epoch
             || self.replica.is_electable(fetch.replica);
-        if fetch.offset == start
-            && start <= remote.end
-            && remote.epochs.epoch_at(start.plus(-1)) == Some(fetch.last_epoch)
-        {
+        if fetch.offset == start && last_uploaded == Some(fetch.last_epoch) {
             fetch.last_epoch = LeaderEpoch::NONE;
-        } else if self.replica.may_hand_over() && start < fetch.offset && agrees_at_remote_start {
+        } else if self.replica.may_hand_over() && start < fetch.offset && agrees {
             fetch.log_start = start;
         }
         fetch
