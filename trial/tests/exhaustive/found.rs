@@ -359,3 +359,13 @@ fn a_change_is_not_late_before_the_operator_has_elected_a_leader() {
 fn the_retry_of_a_destroyed_batch_may_follow_later_batches() {
     assert_passes(include_str!("found/retry-of-a-destroyed-batch.toml"));
 }
+
+#[test]
+fn a_leader_without_local_records_does_not_hand_over_to_a_follower_that_diverged_among_the_uploaded_ones() {
+    assert_passes(include_str!("found/handover-to-a-diverged-follower.toml"));
+}
+
+#[test]
+fn a_leader_may_drop_a_healthy_follower_to_hand_over_to_a_longer_log() {
+    assert_passes(include_str!("found/late-handover-drops-a-follower.toml"));
+}

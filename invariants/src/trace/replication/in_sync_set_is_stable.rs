@@ -1,12 +1,13 @@
 //! Without a fault the in-sync set does not shrink, however busy the producers are.
 //!
 //! Violated if a leader proposes to drop a follower although no fault has held up a server for [`AFTER_FAULTS`], or
-//! although the follower knows its leader and no fault has concerned the two for as long as it can have lagged.
+//! although the follower knows its leader and no fault has concerned the two for as long as it can have lagged. The
+//! first step of a handover drops all followers but the successor.
 
 use std::time::Duration;
 
 use evidence::{Entry, Excuse, What};
-use model::{Event, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, Event, PartitionId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
@@ -48,6 +49,21 @@ fn are_both_undisturbed(partition: PartitionId, leader: NodeId, follower: NodeId
     Some(!world.orders.is_empty() && punctual.not_before(following.role_changed_at + RECOVERY).covers(lagging_since))
 }
 
+/// True if a restarted leader that has committed nothing keeps only a follower with more records of an earlier epoch.
+fn is_handover(
+    partition: PartitionId,
+    node: NodeId,
+    members: &[(BrokerId, Option<BrokerEpoch>)],
+    world: &World,
+) -> bool {
+    let others = Vec::from_iter(members.iter().filter(|(member, _)| world.node_of(*member) != Some(node)));
+    let (Some(leader), [(successor, _)]) = (world.replica(partition, node), &others[..]) else { return false };
+    let next = world.replica_of(partition, *successor).and_then(|successor| successor.log.holding(leader.leading_from));
+    world.faults.last_change(node).is_some()
+        && leader.high_watermark <= leader.leading_from
+        && next.is_some_and(|next| Some(next.epoch) < leader.leading)
+}
+
 impl Invariant for InSyncSetIsStable {
     fn name(&self) -> &'static str {
         "without a fault the in-sync set does not shrink"
@@ -66,6 +82,7 @@ impl Invariant for InSyncSetIsStable {
                     && let Some(follower) = before.node_of(*dropped)
                     && (is_calm(entry, before)
                         || are_both_undisturbed(*partition, node, follower, before) == Some(true))
+                    && !is_handover(*partition, node, members, before)
                     && is_sound(node)
                     && is_sound(follower)
                     && !before.excuses_since(
