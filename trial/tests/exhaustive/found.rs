@@ -369,3 +369,8 @@ fn a_leader_without_local_records_does_not_hand_over_to_a_follower_that_diverged
 fn a_leader_may_drop_a_healthy_follower_to_hand_over_to_a_longer_log() {
     assert_passes(include_str!("found/late-handover-drops-a-follower.toml"));
 }
+
+#[test]
+fn a_fenced_follower_that_keeps_fetching_does_not_fill_the_metadata_log() {
+    assert_passes(include_str!("found/fenced-follower-keeps-fetching.toml"));
+}

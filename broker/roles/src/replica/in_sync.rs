@@ -20,6 +20,16 @@ pub(crate) enum Change {
 }
 
 impl Replica {
+    /// Says whether the metadata has the broker of `follower` as active. Call before each of its fetches.
+    ///
+    /// A fenced broker can keep fetching for a long time. The controller would reject a proposal at each of those
+    /// fetches, and the high watermark would wait for that follower in the meantime.
+    pub fn set_active(&mut self, follower: BrokerId, is_active: bool) {
+        if let Some(progress) = self.leader_state().and_then(|leader| leader.followers.get_mut(&follower)) {
+            progress.is_active = is_active;
+        }
+    }
+
     pub(super) fn tick(&mut self, now: Time, log: LogView<'_>, out: &mut Vec<Output>) {
         if let Role::Waiting = self.role {
             self.ask_for_higher_epoch(log, out);
@@ -72,6 +82,7 @@ impl Replica {
                         }
                         fetching == Some(id)
                             && !never_grows
+                            && progress.is_active
                             && progress.broker_epoch.is_some()
                             && high_watermark <= progress.end
                             && (has_reached_start || too_early)

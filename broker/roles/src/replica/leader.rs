@@ -53,12 +53,15 @@ pub(crate) struct Progress {
     pub(crate) lag: Lag,
     pub(crate) broker_epoch: Option<BrokerEpoch>,
     pub(crate) log_start: Offset,
+    /// False while the follower's broker is fenced or shutting down.
+    pub(crate) is_active: bool,
 }
 
 impl Progress {
     /// The progress of a follower that has not fetched yet.
     fn unknown(now: Time, log_end: Offset) -> Progress {
-        Progress { end: Offset(-1), lag: Lag::new(now, log_end), broker_epoch: None, log_start: Offset::ZERO }
+        let lag = Lag::new(now, log_end);
+        Progress { end: Offset(-1), lag, broker_epoch: None, log_start: Offset::ZERO, is_active: true }
     }
 }
 

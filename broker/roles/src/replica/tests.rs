@@ -328,6 +328,16 @@ fn a_fenced_follower_does_not_keep_another_out_of_the_in_sync_set() {
 }
 
 #[test]
+fn a_leader_does_not_propose_a_follower_that_it_knows_to_be_fenced() {
+    let mut leader = Bench::new(LEADER);
+    leader.assign(LEADER, 1, 1, &[LEADER]);
+    leader.replica.set_active(OTHER, false);
+    assert_eq!(proposals(&leader.fetched_by(OTHER, 0, -1)), Vec::<Vec<BrokerId>>::new());
+    leader.replica.set_active(OTHER, true);
+    assert_eq!(proposals(&leader.fetched_by(OTHER, 0, -1)), [vec![LEADER, OTHER]]);
+}
+
+#[test]
 fn a_proposal_in_doubt_holds_the_high_watermark_until_metadata_resolves_it() {
     let mut leader = Bench::new(LEADER);
     leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);

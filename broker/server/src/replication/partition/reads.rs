@@ -214,10 +214,12 @@ impl<H: Host> Partition<H> {
     pub(crate) fn read_for_follower(
         &self,
         fetch: FollowerFetch,
+        is_active: bool,
         limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let mut state = self.lock();
+        state.replica.set_active(fetch.replica, is_active);
         let fetch = state.compare_with_remote(fetch);
         if let Some(refusal) = self.step(&mut state, Input::Fetch(fetch))? {
             return Err(refusal.into());

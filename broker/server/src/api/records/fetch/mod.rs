@@ -131,6 +131,7 @@ impl EagerHandler for FetchRequest {
             isolation: isolation.unwrap_or(Isolation::ReadUncommitted),
             rack_replicas: rack_replicas(services, version, &request),
             sent_after: context.previous_response_at,
+            is_follower_active: follower.is_some_and(|(id, _)| services.cluster.metadata.image().is_active(id)),
             context: session,
             bytes_min: usize::try_from(request.min_bytes).unwrap_or(0).min(bytes_max),
             bytes_max,
@@ -196,6 +197,8 @@ struct Fetch<H: Host> {
     /// The brokers that the consumer may be redirected to.
     rack_replicas: Vec<BrokerId>,
     sent_after: Option<Time>,
+    /// The follower's broker is neither fenced nor shutting down.
+    is_follower_active: bool,
     context: SessionContext,
     partitions: Vec<PartitionFetch<H>>,
     bytes_min: usize,
@@ -443,7 +446,7 @@ impl<H: Host> Fetch<H> {
                 let fetch =
                     FollowerFetch { replica, broker_epoch, leader_epoch, offset, last_epoch, log_start, sent_after };
                 match pass {
-                    Pass::First => partition.read_for_follower(fetch, limits, watcher),
+                    Pass::First => partition.read_for_follower(fetch, self.is_follower_active, limits, watcher),
                     Pass::Again => partition.read_again_for_follower(fetch, limits, watcher),
                 }
             }
