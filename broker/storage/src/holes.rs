@@ -2,7 +2,8 @@
 //!
 //! Two logs that have a batch of the same leader epoch at an offset agree up to there. So a [`Hole`] accepts a copy up
 //! to the last batch whose epoch this log knows. The copy must also be exactly as long as the damaged bytes, because
-//! replicas compact at different times. The file thus gets its original bytes back, and its index stays valid.
+//! replicas compact at different times. The file thus gets its original bytes back, and its index stays valid. Only a
+//! file that may have lost its end takes a longer copy, and recovery then rebuilds its index.
 //!
 //! If no replica has some batch of a hole, the runs of batches around it are still written, and smaller holes remain.
 
@@ -15,7 +16,7 @@ use host::{Disk, File};
 use model::{BatchHeader, Epochs, LeaderEpoch, Offset, batches};
 
 pub use self::scan::{Scan, Scanned};
-use crate::{Log, StorageError};
+use crate::{Log, StorageError, index_file};
 
 /// Adjacent damaged batches of one segment, and the copies of them that were accepted so far.
 pub struct Hole {
@@ -25,8 +26,8 @@ pub struct Hole {
     bytes: Range<u64>,
     offsets: Range<Offset>,
     epochs: KnownEpochs,
-    /// The file may have lost its end, and compaction has not reached these offsets.
-    may_be_longer: bool,
+    /// The base offset of the segment, if its file may have lost its end and compaction has not reached these offsets.
+    growing_segment: Option<Offset>,
     /// The log is not open, and has no intact batch after it. It may have been longer than any of its files shows.
     pub(crate) is_at_log_end: bool,
     /// The batches of the current run.
@@ -53,6 +54,12 @@ const GAP_BYTES: usize = model::BATCH_HEADER_LENGTH;
 fn have_all_records(copy: &[u8]) -> bool {
     let is_whole = |header: &BatchHeader| i64::from(header.record_count) == i64::from(header.last_offset_delta) + 1;
     batches(copy).all(|one| one.is_ok_and(|(header, _)| is_whole(&header)))
+}
+
+/// A delete horizon changes the size of a data batch too, because the timestamps of its records are relative to it.
+fn have_original_size(copy: &[u8]) -> bool {
+    let has_horizon = |header: &BatchHeader| header.has_delete_horizon() && !header.is_control();
+    have_all_records(copy) && !batches(copy).flatten().any(|(header, _)| has_horizon(&header))
 }
 
 /// What a log knows about the leader epochs of a hole.
@@ -106,7 +113,7 @@ impl Hole {
             bytes,
             offsets,
             epochs,
-            may_be_longer: false,
+            growing_segment: None,
             is_at_log_end: false,
             copy,
             first,
@@ -115,8 +122,8 @@ impl Hole {
         }
     }
 
-    pub(crate) fn at_end_of_uncompacted_file(self) -> Hole {
-        Hole { may_be_longer: true, ..self }
+    pub(crate) fn at_end_of_uncompacted_file(self, segment: Offset) -> Hole {
+        Hole { growing_segment: Some(segment), ..self }
     }
 
     pub fn offsets(&self) -> Range<Offset> {
@@ -147,7 +154,7 @@ impl Hole {
     /// No replica has the wanted batch, nor any other before `offset`.
     pub fn skip_to(&mut self, offset: Offset) {
         let (offsets, batches) = (self.first..self.next, std::mem::take(&mut self.copy));
-        if !offsets.is_empty() && have_all_records(&batches) {
+        if !offsets.is_empty() && have_original_size(&batches) {
             self.runs.push(Run { offsets, batches, position: None });
         }
         self.first = offset.max(self.next.plus(1)).min(self.offsets.end);
@@ -166,7 +173,7 @@ impl Hole {
         let mut lowest = if self.offsets.start < first.offsets.start { GAP_BYTES } else { 0 };
         let mut needed: usize = self.runs.iter().map(|run| run.batches.len() + gap_after(run)).sum();
         let space = (self.bytes.end - self.bytes.start) as usize;
-        if space < lowest + needed && !self.may_be_longer {
+        if space < lowest + needed && self.growing_segment.is_none() {
             return;
         }
         let mut damaged = vec![0; space.max(lowest + needed)];
@@ -234,7 +241,7 @@ impl Hole {
             _ if self.offsets.start < self.first => true,
             std::cmp::Ordering::Less => self.next < self.offsets.end,
             std::cmp::Ordering::Equal if self.next == self.offsets.end => true,
-            _ => self.may_be_longer && have_all_records(&self.copy),
+            _ => self.growing_segment.is_some() && have_all_records(&self.copy),
         }
     }
 
@@ -244,6 +251,14 @@ impl Hole {
     /// Disk errors.
     pub async fn fill_closed<D: Disk>(&self, disk: &D) -> Result<(), StorageError> {
         let failed = |error| StorageError::of(&self.path, &error);
+        let directory = self.path.rsplit_once('/').map_or("", |(directory, _)| directory);
+        let is_longer = self.is_complete() && self.bytes.end - self.bytes.start < self.copy.len() as u64;
+        if let Some(segment) = self.growing_segment.filter(|_| is_longer) {
+            // One of the two replicas may have a compacted form of these batches. Recovery would then cut the copy at
+            // the position where the index says that the original ends.
+            index_file::remove(disk, directory, segment).map_err(failed)?;
+            disk.sync_directory(directory).await.map_err(failed)?;
+        }
         let file = match disk.open(&self.path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => disk.create(&self.path),
             opened => opened,
@@ -251,7 +266,7 @@ impl Hole {
         let file = file.map_err(failed)?;
         self.write(&file)?;
         file.sync().await.map_err(failed)?;
-        disk.sync_directory(self.path.rsplit_once('/').map_or("", |(directory, _)| directory)).await.map_err(failed)
+        disk.sync_directory(directory).await.map_err(failed)
     }
 
     /// A failed write leaves the bytes damaged, and no others in doubt.

@@ -374,3 +374,8 @@ fn a_leader_may_drop_a_healthy_follower_to_hand_over_to_a_longer_log() {
 fn a_fenced_follower_that_keeps_fetching_does_not_fill_the_metadata_log() {
     assert_passes(include_str!("found/fenced-follower-keeps-fetching.toml"));
 }
+
+#[test]
+fn a_repair_keeps_a_copy_whole_that_compaction_has_made_longer() {
+    assert_passes(include_str!("found/longer-copy-of-the-last-batch.toml"));
+}

@@ -33,7 +33,11 @@ impl<D: Disk> Survey<D> {
                 Hole::new(segment_path(directory, span.segment), span.bytes.clone(), span.offsets.clone(), epochs);
             hole.is_at_log_end = survey.spans[index..].iter().all(Span::is_lost);
             let is_last = after.is_none_or(|after| after.segment != span.segment);
-            if is_last && compacted <= span.offsets.start { hole.at_end_of_uncompacted_file() } else { hole }
+            if is_last && compacted <= span.offsets.start {
+                hole.at_end_of_uncompacted_file(span.segment)
+            } else {
+                hole
+            }
         });
         Ok(holes.collect())
     }

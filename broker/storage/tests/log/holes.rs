@@ -106,6 +106,25 @@ fn two_closed_logs_that_are_damaged_in_different_batches_repair_each_other() {
 }
 
 #[test]
+fn a_longer_copy_of_the_last_batch_of_a_closed_log_is_kept_whole() {
+    let (disk, source) = (MemoryDisk::default(), MemoryDisk::default());
+    let original = closed(&disk, small());
+    let (last, _) = batches(&original).last().unwrap().unwrap();
+    let mut log = open(&source);
+    log.append(&original[..original.len() - last.size]).unwrap();
+    // Like a batch to which the other replica's compaction has added a delete horizon.
+    log.append(&batch(last.base_offset.0, last.leader_epoch.0, 1, 31)).unwrap();
+    assert_eq!(everything(&log).len(), original.len() + 1);
+    let path = files(&disk, ".log").pop().unwrap();
+    flip(&disk, &path, disk.content(&path).len() - 1);
+
+    let mut hole = Survey::holes(&disk, DIRECTORY).unwrap().pop().unwrap();
+    assert!(copy(&mut hole, &log));
+    hole.fill_closed(&disk).now_or_never().unwrap().unwrap();
+    assert_eq!(everything(&open(&disk)), everything(&log));
+}
+
+#[test]
 fn the_batches_around_those_without_a_copy_get_their_own_places_back() {
     let disk = MemoryDisk::default();
     let intact = closed(&disk, storage::LogConfig { segment_bytes: 2_400, ..small() });
