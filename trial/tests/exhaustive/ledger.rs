@@ -232,6 +232,26 @@ fn why_explains_how_a_record_was_lost() {
     assert!(steps.iter().all(|step| lines.any(|line| line.contains(step))), "{out}");
 }
 
+#[test]
+fn why_tells_of_no_record_when_a_failure_is_about_a_committed_offset() {
+    let home = tempfile::tempdir().unwrap();
+    let text = "title = 'The coordinator crashes'
+        topics = [{ name = 'orders', partitions = 8 }]
+        producers = [{ topic = 'orders', rate = '1000/s', for = '14s' }]
+        consumers = [{ topics = ['orders'], group = 'g', count = 2, from = 'latest' }]
+        faults = [
+            { at = '1s', slow = { of = 'all brokers', to = 'all brokers', latency = '2ms' } },
+            { at = '8s', crash = 'coordinator of g', for = '3s' },
+        ]";
+    std::fs::write(home.path().join("group.toml"), text).unwrap();
+    for seed in 1..=3 {
+        let run = format!("run group.toml --seed {seed} --plant coordinator-begins-empty --report runs");
+        crate::debugging::trial(home.path(), &run, 1);
+        let (out, _) = crate::debugging::trial(home.path(), &format!("why runs/group-{seed} --no-forks"), 0);
+        assert!(out.contains("resumes at the wrong offset") && !out.contains("appends it"), "{out}");
+    }
+}
+
 const TWO_TOPICS: &str = "topics = [{ name = 'orders' }, { name = 'copies' }]
 producers = [{ topic = 'orders', rate = '20/s', for = '8s' }]
 ";

@@ -47,10 +47,11 @@ impl Inquiry<'_> {
             ..Explanation::default()
         };
         let until = symptom.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));
-        let events = symptom
-            .map(|entry| entry.index)
-            .into_iter()
-            .chain(explanation.chain.iter().filter(|link| link.is_event).map(|link| link.event));
+        // The event next to a time has nothing to do with the failure, and neither has its record.
+        let is_about_time = clue.is_some_and(|clue| clue.seen().is_some() || matches!(clue, Clue::Waiting(_)));
+        let links = explanation.chain.iter().filter(|link| link.is_event && !(is_about_time && link.is_symptom()));
+        let events = symptom.filter(|_| !is_about_time).map(|entry| entry.index);
+        let events = events.into_iter().chain(links.map(|link| link.event));
         let story = Story::of(&original.run, &original.history, clue, events);
         Some(Inquiry { explanation, story, original, reason, until })
     }
