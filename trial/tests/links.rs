@@ -22,26 +22,51 @@ fn files(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
     }
 }
 
+/// The anchors that GitHub and mdBook give to the headings of a page.
+fn anchors(page: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(page).unwrap();
+    let prose = text.split("```").step_by(2).flat_map(str::lines);
+    let headings = prose.filter_map(|line| line.strip_prefix('#')).map(|line| line.trim_start_matches('#').trim());
+    let anchor =
+        |heading: &str| heading.replace(' ', "-").replace(|c: char| !c.is_alphanumeric() && !"-_".contains(c), "");
+    headings.map(|heading| anchor(&heading.to_lowercase())).collect()
+}
+
 #[test]
-fn every_link_between_pages_and_files_resolves() {
+fn every_link_to_a_file_or_a_heading_resolves() {
     let mut found = Vec::new();
     files(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), ".md", &mut found);
     let (mut checked, mut broken) = (0, Vec::new());
     for page in found {
         let text = std::fs::read_to_string(&page).unwrap();
         for link in text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            if link.contains("://") || link.starts_with('#') || link.contains(char::is_whitespace) {
+            if link.contains("://") || link.contains(char::is_whitespace) {
                 continue;
             }
             checked += 1;
-            let file = link.split('#').next().unwrap();
-            if !page.parent().unwrap().join(file).exists() {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.parent().unwrap().join(file) };
+            if !target.exists() || !anchor.is_empty() && !anchors(&target).iter().any(|one| one == anchor) {
                 broken.push(format!("{}: {link}", page.display()));
             }
         }
     }
     assert!(20 < checked, "only {checked} links were found");
     assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// The book has only the pages that the index lists.
+#[test]
+fn the_index_lists_every_page_of_the_manual() {
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs");
+    let index = std::fs::read_to_string(docs.join("README.md")).unwrap();
+    let rows = index.lines().filter(|line| line.starts_with("- ["));
+    let listed: Vec<PathBuf> =
+        rows.filter_map(|row| Some(docs.join(row.split_once("](")?.1.split_once(')')?.0))).collect();
+    let mut found = Vec::new();
+    files(&docs, ".md", &mut found);
+    found.retain(|page| !listed.contains(page) && *page != docs.join("README.md"));
+    assert!(found.is_empty(), "add an entry to docs/README.md for {found:?}");
 }
 
 /// The pages name source files by their path, and those under broker/ in short: `server/api` for broker/server/src/api.

@@ -17,7 +17,7 @@ use crate::service::Service;
 /// Runs an unchanged application against a simulated cluster under faults, as `trial test` does.
 ///
 /// The application finds the cluster in `KAFKA_BOOTSTRAP_SERVERS`. It runs in simulated time where that works, and in
-/// the package's folder. Methods take the same words as the flags in `docs/test.md`.
+/// the package's folder. Methods take the same words as the flags of `trial test`.
 #[derive(Clone, Debug)]
 #[must_use = "a test does nothing until it is run"]
 pub struct Test {

@@ -25,7 +25,7 @@ const TIMER_SLACK_MAX: Duration = Duration::from_millis(50);
 /// Of all services together.
 pub const COPIES_MAX: u32 = 64;
 
-/// `docs/test.md` describes each option.
+/// `docs/test-reference.md` describes each option.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Options {
