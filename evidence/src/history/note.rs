@@ -46,6 +46,9 @@ pub enum Note {
     Probe { client: String },
     /// The record is sent again. `in_doubt`: the failed attempt may have written it.
     Retry { key: String, value: Json, error: String, in_doubt: bool },
+    /// An external client without idempotence sent one record several times. Each attempt is a send with one of these
+    /// values, and all but the last have failed.
+    Attempts { key: String, values: Vec<i64> },
     /// The first send of this process after `due` is late. The `unsent` records that were due next, one every
     /// `interval_ns`, are left out.
     Late { process: Process, due: Time, interval_ns: u64, unsent: u64 },

@@ -152,12 +152,18 @@ impl Figures {
                 in_words(allowance, case.ledger.unobserved_terms(key, Some(record)).duplicates_allowed_by());
             *figures.duplicated.entry(allowed_by).or_default().entry(table.keys.key(key)).or_default() += 1;
         }
+        for &record in &counter.duplicated_by_retry {
+            let counts = figures.duplicated.entry(Some(WITHOUT_IDEMPOTENCE)).or_default();
+            *counts.entry(table.keys.key(table.records.key(record))).or_default() += 1;
+        }
         let named = counter.sends().filter(|(row, _)| case.ledger.client(row).name.is_some());
         let keys: SortedSet<u32> = named.map(|(_, sent)| table.records.key(sent.record)).collect();
         figures.accounted = keys.into_iter().map(|key| table.keys.key(key)).collect();
         figures
     }
 }
+
+const WITHOUT_IDEMPOTENCE: &str = "a producer without idempotence";
 
 /// Completes "… allows that".
 fn in_words(allowance: Option<Allowance>, claim: Option<&'static str>) -> Option<&'static str> {
@@ -168,7 +174,7 @@ fn in_words(allowance: Option<Allowance>, claim: Option<&'static str>) -> Option
         Excuse::NotSynced => Some("a power loss with flush.policy=os"),
         Excuse::RolledBackDisk => Some("an old disk with min.insync.replicas=1"),
         Excuse::ExpiredProducer => Some("producer.id.expiration.ms or retention"),
-        Excuse::Retry => Some("a producer without idempotence"),
+        Excuse::Retry => Some(WITHOUT_IDEMPOTENCE),
         Excuse::DestroyedRecords => Some("damage to the last copy"),
         _ => claim,
     }
@@ -196,11 +202,31 @@ pub(super) struct Counter<'a> {
     pub(super) ledger: &'a Ledger<'a>,
     /// By record.
     pub(super) is_workload: Vec<bool>,
+    /// The [attempts](Note::Attempts) of external clients that another attempt has followed.
+    retried: SortedSet<u32>,
+    /// The last attempt of each record of which several attempts are in the log.
+    pub(super) duplicated_by_retry: Vec<u32>,
 }
 
 impl<'a> Counter<'a> {
     pub(super) fn new(case: &'a Case<'a>) -> Counter<'a> {
-        Counter { case, table: case.table, ledger: &case.ledger, is_workload: workload_records(case) }
+        let (table, mut retried, mut duplicated_by_retry) = (case.table, SortedSet::new(), Vec::new());
+        for note in &table.notes {
+            let Note::Attempts { key, values } = note else { continue };
+            let record = |value: &i64| table.records.find_integer(table.keys.find(key)?, *value);
+            let attempts: Vec<u32> = values.iter().filter_map(record).collect();
+            let Some((&last, earlier)) = attempts.split_last() else { continue };
+            retried.extend(earlier.iter().copied());
+            if 1 < attempts.iter().filter(|record| case.logs.place(**record).is_some()).count() {
+                duplicated_by_retry.push(last);
+            }
+        }
+        Counter { case, table, ledger: &case.ledger, is_workload: workload_records(case), retried, duplicated_by_retry }
+    }
+
+    /// True if the producer gave this record up.
+    pub(super) fn has_failed(&self, row: &Row, sent: Sent) -> bool {
+        row.kind == Kind::Send && !has_succeeded(row, sent) && !self.retried.contains(&sent.record)
     }
 
     fn sends_of(&self, row: &'a Row) -> impl Iterator<Item = Sent> {
@@ -281,7 +307,7 @@ impl<'a> Counter<'a> {
         let errors: SortedMap<u64, &str> =
             history.operations.iter().filter_map(|line| Some((line.index, line.error.as_deref()?))).collect();
         let mut failed: SortedMap<&str, Failure> = SortedMap::new();
-        for (row, sent) in self.sends().filter(|(row, sent)| row.kind == Kind::Send && !has_succeeded(row, *sent)) {
+        for (row, sent) in self.sends().filter(|(row, sent)| self.has_failed(row, *sent)) {
             let error = errors.get(&row.last_line()).copied().unwrap_or("the producer ended before a response");
             let first = row.told.unwrap_or(row.asked).time.unwrap_or_default();
             let new = || Failure {

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::history::Kind;
 use evidence::internal::{Note, ReaderCounts};
 use evidence::{History, Table};
 use model::Time;
 
-use super::figures::{Counter, has_succeeded};
+use super::figures::Counter;
 use super::reading::{Reader, Reading, Skip};
 use super::{Figures, Wait};
 use crate::history::{Case, judge};
@@ -88,7 +87,7 @@ pub fn deleted_topic(table: &Table, topic: &str) -> Note {
     Note::DeletedTopic {
         topic: topic.into(),
         acknowledged: acknowledged().count() as u64,
-        failed: sends().filter(|(row, sent)| row.kind == Kind::Send && !has_succeeded(row, *sent)).count() as u64,
+        failed: sends().filter(|(row, sent)| counter.has_failed(row, *sent)).count() as u64,
         readers: Reader::all(table).filter(|reader| reader.topics.contains(topic)).map(counts).collect(),
     }
 }
@@ -101,12 +100,13 @@ impl<'a> Counter<'a> {
 
     fn writing(&self) -> BTreeMap<String, Writing> {
         let mut topics: BTreeMap<&str, Writing> = BTreeMap::new();
-        let duplicated: BTreeSet<u32> = self.case.duplicated.iter().map(|(record, _)| *record).collect();
+        let duplicated = self.case.duplicated.iter().map(|(record, _)| record).chain(&self.duplicated_by_retry);
+        let duplicated: BTreeSet<u32> = duplicated.copied().collect();
         let reordered: BTreeSet<u32> = self.case.reordered.iter().copied().collect();
         for (row, sent) in self.sends() {
             let topic = topics.entry(self.topic(sent.record)).or_default();
             topic.acknowledged += u64::from(self.is_acknowledged(row, sent));
-            topic.failed += u64::from(row.kind == Kind::Send && !has_succeeded(row, sent));
+            topic.failed += u64::from(self.has_failed(row, sent));
             topic.duplicated += u64::from(duplicated.contains(&sent.record));
             topic.reordered += u64::from(reordered.contains(&sent.record));
         }

@@ -1,11 +1,13 @@
 //! The traffic as a [history](evidence::History), so that the invariants about clients apply to external ones.
 //!
 //! The value of a record is a number that stands for one record of one send. Retries of an idempotent producer are one
-//! send; any other retry is a send of its own, so its duplicate is the application's and not the cluster's.
+//! send; any other retry is a send of its own, so its duplicate is the application's and not the cluster's. A note
+//! links those sends, so that the figures count them as one record.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use evidence::internal::Note;
 use evidence::{Acks, Action, Claims, History, Key, MicroOperation, Offsets, Operation, Outcome, Process, Value};
 use model::Time;
 use model::sorted::{SortedMap, SortedSet};
@@ -44,8 +46,8 @@ pub fn history_with_aliases(
     is_shared: &dyn Fn(&str) -> bool,
     value_of: fn(&Record) -> Option<Value>,
 ) -> (History, Vec<Alias>) {
-    let (lines, slots, values) = Default::default();
-    let mut builder = Builder { traffic, topics: traffic.topics(), lines, slots, values };
+    let (lines, slots, values, retries) = Default::default();
+    let mut builder = Builder { traffic, topics: traffic.topics(), lines, slots, values, retries };
     builder.sends();
     builder.values.place_doubtful(traffic, logs);
     builder.commits();
@@ -56,6 +58,7 @@ pub fn history_with_aliases(
     let acks = if traffic.sends.iter().any(|send| send.acks == 1) { Acks::Leader } else { Acks::All };
     let mut history = History::new(Claims { acks, ..Claims::default() });
     history.merge(builder.lines);
+    history.set_notes(&builder.retries.into_notes());
     (history, builder.values.aliases)
 }
 
@@ -66,6 +69,15 @@ struct Builder<'a> {
     /// A client has many requests in flight, and a process only one. By client: its processes, with when each is free.
     slots: SortedMap<usize, Slots>,
     values: Values<'a>,
+    retries: Retries<'a>,
+}
+
+/// The attempts of producers without idempotence, by client, partition, hash and timestamp, as their values.
+#[derive(Default)]
+struct Retries<'a> {
+    /// The records whose last attempt has failed.
+    failed: SortedMap<(usize, &'a Partition, u64, i64), VecDeque<Vec<i64>>>,
+    succeeded: Vec<(&'a Partition, Vec<i64>)>,
 }
 
 #[derive(Default)]
@@ -116,6 +128,9 @@ impl<'a> Builder<'a> {
             let is_certain = !reused.contains(&(&first.partition, first.sequence))
                 && first.transaction == decisive.transaction
                 && first.transaction.is_none_or(is_in_transaction);
+            if decisive.sequence.is_none() && decisive.acks != 0 {
+                self.retries.add(decisive, self.values.next());
+            }
             let records = self.values.add(decisive, decisive.base_offset.filter(|_| is_certain));
             match first.transaction.filter(|_| is_certain) {
                 Some(index) => in_transactions.entry(index).or_default().extend(records),
@@ -258,11 +273,41 @@ impl<'a> Builder<'a> {
     }
 }
 
+impl<'a> Retries<'a> {
+    /// The records of `send` have the values from `first_value` on.
+    fn add(&mut self, send: &'a Send, first_value: i64) {
+        let identity = |one: &traffic::Hashed| (send.client, &send.partition, one.hash, one.record.timestamp.0);
+        // Equal records of one batch are no retries of each other, so all look for earlier attempts first.
+        let earlier = send.records.iter().map(|record| self.failed.get_mut(&identity(record))?.pop_front());
+        let earlier: Vec<Option<Vec<i64>>> = earlier.collect();
+        for ((value, record), earlier) in (first_value..).zip(&send.records).zip(earlier) {
+            let values = |earlier: Vec<i64>| earlier.into_iter().chain([value]).collect();
+            if send.outcome.is_success() {
+                self.succeeded.extend(earlier.map(|earlier| (&send.partition, values(earlier))));
+            } else {
+                self.failed.entry(identity(record)).or_default().push_back(values(earlier.unwrap_or_default()));
+            }
+        }
+    }
+
+    fn into_notes(self) -> Vec<Note> {
+        let failed = self.failed.into_iter().flat_map(|((_, partition, ..), all)| {
+            all.into_iter().filter(|values| 1 < values.len()).map(move |values| (partition, values))
+        });
+        let note = |(partition, values)| Note::Attempts { key: key(partition).to_string(), values };
+        self.succeeded.into_iter().chain(failed).map(note).collect()
+    }
+}
+
 impl<'a> Values<'a> {
+    fn next(&self) -> i64 {
+        FIRST_VALUE + self.aliases.len() as i64
+    }
+
     fn add(&mut self, send: &'a Send, base_offset: Option<i64>) -> Vec<MicroOperation> {
         let key = key(&send.partition);
         let add = |(place, record): (i64, &traffic::Hashed)| {
-            let value = FIRST_VALUE + self.aliases.len() as i64;
+            let value = self.next();
             let offset = base_offset.map(|base| base.saturating_add(place));
             self.aliases.push(Alias { key: key.clone(), offset, record: record.raw().clone(), value });
             match offset {

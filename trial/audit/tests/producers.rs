@@ -56,6 +56,21 @@ fn a_retry_duplicates_only_without_idempotence() {
 }
 
 #[test]
+fn the_figures_count_the_attempts_of_a_retried_record_as_one_record() {
+    for (fates, failed, duplicated) in [
+        ([WrittenWithoutResponse, Acknowledged], 0, 1),
+        ([Refused, Acknowledged], 0, 0),
+        ([Refused, Refused], 1, 0),
+        ([Acknowledged, Acknowledged], 0, 0),
+    ] {
+        let (traffic, logs) = Session::new().produce("a", fates[0]).produce("a", fates[1]).end();
+        let figures = invariants::internal::Figures::of(&audit::history(&traffic, Some(&logs), &|_| false));
+        assert_eq!(figures.failed.iter().map(|failure| failure.records).sum::<u64>(), failed);
+        assert_eq!(figures.duplicated.values().flat_map(|counts| counts.values()).sum::<u64>(), duplicated);
+    }
+}
+
+#[test]
 fn equal_records_that_are_sent_on_purpose_are_no_duplicates() {
     let mut session = Session::new();
     for (timestamp, fate) in (0..).zip([Acknowledged, Acknowledged, WrittenWithoutResponse, Acknowledged]) {

@@ -138,10 +138,11 @@ impl External {
             format!("{owed} of {} accepted by {name}", offers.len())
         });
         let calls = (!self.calls.is_empty()).then(|| counted(self.calls.all.len(), "call"));
-        accepted
-            .chain(calls)
-            .chain(self.sinks().map(|(name, sink)| format!("{} in {name}", sink.records.len())))
-            .collect()
+        let received = self.sinks().map(|(name, sink)| match sink.doubt {
+            Some(_) => format!("an unknown number in {name}"),
+            None => format!("{} in {name}", sink.records.len()),
+        });
+        accepted.chain(calls).chain(received).collect()
     }
 
     pub(crate) fn stream(&self, name: &str) -> Option<&Stream> {

@@ -118,6 +118,7 @@ pub(super) fn judge(
     if let Some((external, untrimmed)) = to_merge {
         (history, notes) = untrimmed;
         invariants.lower_acks(external.claims.acks);
+        notes.extend(external.notes());
         history.merge(external.operations);
         let process = evidence::Process::Name(audit::internal::FINAL_READ.into());
         notes.push(Note::Process { process, client: tasks::AUDITOR.into() });
