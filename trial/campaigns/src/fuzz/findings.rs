@@ -15,6 +15,9 @@ use crate::exit::Exit;
 use crate::points;
 use crate::workers::Response;
 
+/// A short campaign misses hundreds of coverage points, and their list would push its failures off the screen.
+const UNREACHED_LISTED_MAX: usize = 50;
+
 /// The reduced scenario, in the folder of its failure.
 const FILE: &str = "/scenario.toml";
 
@@ -248,8 +251,10 @@ impl Findings {
     fn coverage(&self) -> String {
         let (all, unreached) = (points::all().len(), self.unreached());
         let mut text = format!("reached   {} of {all} coverage points\n", all - unreached.len());
-        for point in &unreached {
-            text.push_str(&format!("          not reached: {point}\n"));
+        if unreached.len() <= UNREACHED_LISTED_MAX {
+            unreached.iter().for_each(|point| text.push_str(&format!("          not reached: {point}\n")));
+        } else {
+            text.push_str("          --json lists those that no run reached\n");
         }
         for promise in self.unknown.iter().flatten() {
             text.push_str(&format!("no run exercised the invariant: {}\n", reports::title(promise)));
