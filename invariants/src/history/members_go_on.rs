@@ -53,6 +53,8 @@ struct Member {
     group: u32,
     has: SortedSet<u32>,
     given: SortedMap<u32, (u32, u64)>,
+    /// When it last subscribed, and the keys that it had until then.
+    had: (u64, SortedSet<u32>),
 }
 
 /// When a group had members with partitions.
@@ -235,7 +237,12 @@ fn beginnings(case: &Case<'_>, retention: Duration) -> (Vec<Beginning>, SortedMa
                     groups.entry(member.group).or_default().note(member.polled, retention);
                 }
             }
+            // The process may have replaced its consumer. If not, it lists its keys again at the same time.
+            (Kind::Subscribe, _) => member.had = (case.when(completion), std::mem::take(&mut member.has)),
             (Kind::Assigned, Some(Detail::Membership { group, keys, generation })) => {
+                if member.had.0 == case.when(completion) {
+                    member.has.extend(std::mem::take(&mut member.had.1));
+                }
                 let activity = groups.entry(*group).or_default();
                 for key in keys.iter().filter(|key| !member.has.contains(key)) {
                     if Some(*generation) <= activity.generations.insert(*key, *generation) {

@@ -379,3 +379,8 @@ fn a_fenced_follower_that_keeps_fetching_does_not_fill_the_metadata_log() {
 fn a_repair_keeps_a_copy_whole_that_compaction_has_made_longer() {
     assert_passes(include_str!("found/longer-copy-of-the-last-batch.toml"));
 }
+
+#[test]
+fn a_pipeline_that_replaces_its_consumer_may_find_its_offsets_expired() {
+    assert_passes(include_str!("found/pipeline-rejoins-an-expired-group.toml"));
+}
