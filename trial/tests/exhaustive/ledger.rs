@@ -233,6 +233,7 @@ fn why_explains_how_a_record_was_lost() {
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "the user's scenario file")]
 fn why_tells_of_no_record_when_a_failure_is_about_a_committed_offset() {
     let home = tempfile::tempdir().unwrap();
     let text = "title = 'The coordinator crashes'
