@@ -39,3 +39,14 @@ fn the_first_scenario_and_the_first_history() {
     std::fs::write(home.path().join("history.jsonl"), &blocks("histories.md", "json")[0]).unwrap();
     assert_quoted("histories.md", 0, &trial(home.path(), "check history.jsonl", 1).0);
 }
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the reader's files")]
+fn every_recipe_runs_as_expected() {
+    let (home, recipes) = (tempfile::tempdir().unwrap(), blocks("recipes.md", "toml"));
+    assert!(!recipes.is_empty());
+    for recipe in recipes {
+        std::fs::write(home.path().join("recipe.toml"), recipe).unwrap();
+        trial(home.path(), "run recipe.toml", 0);
+    }
+}
