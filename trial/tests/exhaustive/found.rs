@@ -384,3 +384,8 @@ fn a_repair_keeps_a_copy_whole_that_compaction_has_made_longer() {
 fn a_pipeline_that_replaces_its_consumer_may_find_its_offsets_expired() {
     assert_passes(include_str!("found/pipeline-rejoins-an-expired-group.toml"));
 }
+
+#[test]
+fn a_deposed_leader_may_have_other_batches_where_a_handover_brought_lost_ones_back() {
+    assert_passes(include_str!("found/deposed-leader-returns-after-a-handover.toml"));
+}

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use evidence::{Effect, Excuse, Order};
-use model::{BrokerId, LeaderEpoch, PartitionId};
+use model::{BrokerId, LeaderEpoch, Offset, PartitionId};
 
 use super::super::shadow::Batch;
 use super::{NodeId, World};
@@ -70,7 +70,10 @@ impl World {
     /// be elected before it has fetched them, because the controller cannot tell it from the replicas that have.
     fn lacks_only_what_was_lost(&self, partition: PartitionId, node: NodeId) -> Option<Excuse> {
         let (state, replica) = (self.partition(partition)?, self.replica(partition, node)?);
-        let lacking = state.canonical.overlapping(replica.end, state.high_watermark);
+        // It may have appended other batches at those offsets, as a leader that did not know of its successor.
+        let conflict = replica.log.conflict(&state.canonical, Offset::ZERO, state.high_watermark);
+        let agreed = conflict.map_or(replica.end, |(own, _)| own.base);
+        let lacking = state.canonical.overlapping(agreed, state.high_watermark);
         let loss_of = |batch: &Batch| self.losses(partition).find(|loss| loss.batches.contains(&batch.crc));
         lacking.map(loss_of).reduce(Option::and)?.map(|loss| loss.excuse)
     }
