@@ -148,7 +148,7 @@ fn a_log_may_start_lower_only_after_the_reported_loss_of_its_start_checkpoint() 
 }
 
 #[test]
-fn the_next_record_ends_a_transaction_whose_decision_a_new_coordinator_repeated() {
+fn a_decision_that_a_new_coordinator_repeats_needs_no_new_markers() {
     let decision = |coordinator_epoch, is_commit| Event::TransactionDecided {
         producer: model::ProducerId(7),
         producer_epoch: 1,
@@ -159,7 +159,9 @@ fn the_next_record_ends_a_transaction_whose_decision_a_new_coordinator_repeated(
     let marked = || TraceBuilder::begin().leads(2, 1, 0).says(1, decision(0, false)).ends(2, 1, 5, false);
     let repeated = || marked().says(3, decision(1, false));
     repeated().writes_in(2, 1, 6).says(1, decision(2, true)).keeps();
-    for open in [repeated(), marked().says(1, decision(0, false)).writes_in(2, 1, 6)] {
+    repeated().says(1, decision(2, true)).keeps();
+    let of_next_transaction = marked().writes_in(2, 1, 6).says(3, decision(1, false));
+    for open in [of_next_transaction, marked().says(1, decision(0, false)).writes_in(2, 1, 6)] {
         open.says(1, decision(2, true)).breaks("a transaction has one decision");
     }
 }

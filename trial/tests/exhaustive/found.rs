@@ -389,3 +389,8 @@ fn a_pipeline_that_replaces_its_consumer_may_find_its_offsets_expired() {
 fn a_deposed_leader_may_have_other_batches_where_a_handover_brought_lost_ones_back() {
     assert_passes(include_str!("found/deposed-leader-returns-after-a-handover.toml"));
 }
+
+#[test]
+fn an_empty_transaction_may_be_aborted_after_a_coordinator_has_repeated_the_last_commit() {
+    assert_passes(include_str!("found/empty-transaction-after-a-repeated-decision.toml"));
+}

@@ -57,9 +57,8 @@ struct Decided {
     coordinator_epoch: i32,
     /// At least one log has the marker.
     has_marker: bool,
-    /// A new coordinator has repeated a decision that had a marker. It writes none if it hands over to a replica whose
-    /// log has the completion, so the producer's next record shows that the transaction is over.
-    is_repeated: bool,
+    /// The producer has written records of its next transaction.
+    has_next_records: bool,
     at: Time,
 }
 
@@ -103,12 +102,15 @@ impl Invariant for ATransactionHasOneDecision {
                 if keeps_epoch && self.unanswered.get(&producer).is_some_and(|one| one.explains(epoch, is_commit)) {
                     before.excuses_since(Excuse::LateEndTxn, Some(node), None, Some(entry.time));
                 }
-                let is_repeated = last.is_some_and(|last| {
-                    last.is_commit == is_commit
+                // A new coordinator repeats the last decision if its log lacks the completion. It writes no markers if
+                // it then hands over to a longer log, so those of the first decision count.
+                let has_marker = last.is_some_and(|last| {
+                    (last.is_commit, last.has_marker) == (is_commit, true)
                         && last.coordinator_epoch < coordinator_epoch
-                        && (last.has_marker || last.is_repeated)
+                        && (!last.has_next_records || before.coordinator_lacks_records(node, coordinator_epoch))
                 });
-                let decided = Decided { is_commit, coordinator_epoch, has_marker: false, is_repeated, at: entry.time };
+                let has_next_records = has_marker && last.is_some_and(|last| last.has_next_records);
+                let decided = Decided { is_commit, coordinator_epoch, has_marker, has_next_records, at: entry.time };
                 let earlier = self.decided.insert((producer, epoch, keeps_epoch), decided);
                 self.outcomes.extend(keeps_epoch.then_some((producer, epoch, is_commit)));
                 let may_differ = |before: &Decided| keeps_epoch && before.has_marker;
@@ -128,11 +130,7 @@ impl Invariant for ATransactionHasOneDecision {
             What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, .. }) => {
                 let leads = before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
                 self.unanswered.entry(producer).and_modify(|one| one.has_written |= leads);
-                if let Some(last) =
-                    self.decided.get_mut(&(producer, producer_epoch, true)).filter(|last| last.is_repeated)
-                {
-                    last.has_marker |= leads;
-                }
+                self.decided.entry((producer, producer_epoch, true)).and_modify(|last| last.has_next_records |= leads);
             }
             What::Witnessed(Event::TransactionMarked {
                 partition,

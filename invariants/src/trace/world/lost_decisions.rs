@@ -19,6 +19,14 @@ impl World {
         self.transaction_logs.entry(producer).or_default().extend(logs);
     }
 
+    /// True if `node` leads a transaction log in `epoch` without all committed records, as it may before a handover.
+    pub(crate) fn coordinator_lacks_records(&self, node: NodeId, epoch: i32) -> bool {
+        self.transaction_logs().any(|id| {
+            let replica = self.replica(id, node).filter(|one| one.leading == Some(LeaderEpoch(epoch)));
+            replica.is_some_and(|one| one.end < self.high_watermark(id))
+        })
+    }
+
     /// A loss since this time in the producer's transaction log, or in `also`.
     pub(crate) fn loss_since(
         &self,
