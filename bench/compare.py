@@ -54,7 +54,7 @@ def row_or_group(name: str) -> str:
 
 
 def parse() -> argparse.Namespace:
-    listing = [f"  {row.name:16}{row.label}{' (only with --only)' if row.name in rows.OPTIONAL else ''}" for row in rows.ROWS]
+    listing = [f"  {row.name:19}{row.label}{' (only with --only)' if row.name in rows.OPTIONAL else ''}" for row in rows.ROWS]
     epilog = "\n".join(["rows:", *listing, "", f"groups: {', '.join(rows.GROUPS)}", f"default with several nodes: {', '.join(rows.REPLICATED)}"])
     parser = argparse.ArgumentParser(
         prog="bench/run", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False
