@@ -1,4 +1,4 @@
-"""Measures the throughput of a share group on this broker and on Apache Kafka. docs/operating-reference.md has the method."""
+"""Measures the throughput of a share group on this broker and on Apache Kafka. docs/results.md has the method."""
 
 import argparse
 import contextlib
