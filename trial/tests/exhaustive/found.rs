@@ -394,3 +394,8 @@ fn a_deposed_leader_may_have_other_batches_where_a_handover_brought_lost_ones_ba
 fn an_empty_transaction_may_be_aborted_after_a_coordinator_has_repeated_the_last_commit() {
     assert_passes(include_str!("found/empty-transaction-after-a-repeated-decision.toml"));
 }
+
+#[test]
+fn a_follower_that_fetched_a_marker_again_may_copy_records_of_an_epoch_that_a_loss_brought_back() {
+    assert_passes(include_str!("found/marker-fetched-again-after-a-loss.toml"));
+}

@@ -40,15 +40,20 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
             false if producer_epoch != epoch => "inside an open transaction of",
             _ => return Ok(()),
         };
+        // A follower that has lost its log fetches a marker again, long after its first leader wrote it.
+        let copies = before.replicas(partition).filter_map(|(_, one)| one.transactions.last(producer, offset.plus(1)));
+        let copies = copies.filter(|one| (one.offset, one.epoch) == (offset, epoch));
+        let written_at = copies.map(|one| one.at).fold(last.at, Time::min);
         // A producer goes back to an earlier epoch if its coordinator loses state. A leader that has reset its log,
         // or has expired the producer, cannot know of the later one.
         // An operator may abort the transaction of that epoch long after the loss, so its last batch counts.
         let batch = replica.transactions.last(producer, offset).filter(|one| !one.is_marker() && one.epoch == epoch);
-        let used_at = batch.filter(|_| last.is_marker()).map_or(last.at, |batch| batch.at);
+        let used_at = batch.filter(|_| last.is_marker()).map_or(written_at, |batch| batch.at);
         // A follower copies what its leader has accepted.
         let has_expired = before.replicas(partition).any(|(other, _)| {
+            let known_since = if other == node { last.at } else { written_at };
             (other == node || replica.leading.is_none())
-                && self.expired.get(&(other, partition, producer)).is_some_and(|at| last.at < *at)
+                && self.expired.get(&(other, partition, producer)).is_some_and(|at| known_since < *at)
         });
         let is_forgotten = has_expired || offset < before.furthest_local_start(partition);
         if before.excuses(Excuse::DamagedLog, node, partition)
