@@ -399,3 +399,8 @@ fn an_empty_transaction_may_be_aborted_after_a_coordinator_has_repeated_the_last
 fn a_follower_that_fetched_a_marker_again_may_copy_records_of_an_epoch_that_a_loss_brought_back() {
     assert_passes(include_str!("found/marker-fetched-again-after-a-loss.toml"));
 }
+
+#[test]
+fn records_that_were_only_in_the_object_store_go_with_the_remote_log() {
+    assert_passes(include_str!("found/reset-before-the-remote-log-is-deleted.toml"));
+}

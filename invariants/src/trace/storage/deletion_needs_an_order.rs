@@ -150,6 +150,12 @@ impl Invariant for DeletionNeedsAnOrder {
                 let start = self.starts.entry(*partition).or_default();
                 *start = (*start).max(deletable.unwrap_or_default().min(*log_start));
             }
+            // A replica that lacks uploaded records continues after them. They may be deleted from the store later.
+            What::Witnessed(Event::LogBegunAnew { partition, to }) => {
+                let deletable = self.deletable.get(partition).copied().unwrap_or_default();
+                let start = self.starts.entry(*partition).or_default();
+                *start = (*start).max(deletable.min(*to));
+            }
             What::Note { .. } => {
                 if let Some(RemoteEvent::Applied { partition, log }) = before.remote_event()
                     && log.is_enabled
