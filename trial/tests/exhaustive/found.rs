@@ -404,3 +404,8 @@ fn a_follower_that_fetched_a_marker_again_may_copy_records_of_an_epoch_that_a_lo
 fn records_that_were_only_in_the_object_store_go_with_the_remote_log() {
     assert_passes(include_str!("found/reset-before-the-remote-log-is-deleted.toml"));
 }
+
+#[test]
+fn an_eligible_replica_may_return_without_the_records_that_a_handover_brought_back() {
+    assert_passes(include_str!("found/eligible-replica-returns-after-a-handover.toml"));
+}

@@ -96,7 +96,7 @@ impl HighWatermarkWaitsForInSync {
 }
 
 /// Eligible replicas return to the set of a partition without a leader, even if the controller does not know yet that
-/// their disks have failed. Their election is judged.
+/// their disks have failed, or that a handover has brought back records which they lack. Their election is judged.
 fn excuses_returning(partition: PartitionId, newest: &InSyncState, in_sync: &[BrokerId], world: &World) -> bool {
     let joining = in_sync.iter().filter(|broker| !newest.members.contains(broker));
     let mut incomplete = joining.filter(|broker| !world.is_complete(partition, **broker)).peekable();
@@ -104,7 +104,10 @@ fn excuses_returning(partition: PartitionId, newest: &InSyncState, in_sync: &[Br
         && incomplete.all(|broker| {
             let node = world.node_of(*broker);
             let failed_at = node.and_then(|node| world.faults.first(Effect::DiskFailure, node));
+            let earlier_loss = node.and_then(|node| world.lacks_only_what_was_lost(partition, node));
             world.excuses_since(Excuse::DiskFault, node, Some(partition), failed_at)
+                || earlier_loss
+                    .is_some_and(|excuse| world.excuses_since(excuse, node, Some(partition), Some(world.now)))
         })
 }
 

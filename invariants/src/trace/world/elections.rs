@@ -68,7 +68,7 @@ impl World {
 
     /// A replica that was in sync after an allowed loss stays eligible when a handover brings the records back. It may
     /// be elected before it has fetched them, because the controller cannot tell it from the replicas that have.
-    fn lacks_only_what_was_lost(&self, partition: PartitionId, node: NodeId) -> Option<Excuse> {
+    pub(crate) fn lacks_only_what_was_lost(&self, partition: PartitionId, node: NodeId) -> Option<Excuse> {
         let (state, replica) = (self.partition(partition)?, self.replica(partition, node)?);
         // It may have appended other batches at those offsets, as a leader that did not know of its successor.
         let conflict = replica.log.conflict(&state.canonical, Offset::ZERO, state.high_watermark);
