@@ -409,3 +409,8 @@ fn records_that_were_only_in_the_object_store_go_with_the_remote_log() {
 fn an_eligible_replica_may_return_without_the_records_that_a_handover_brought_back() {
     assert_passes(include_str!("found/eligible-replica-returns-after-a-handover.toml"));
 }
+
+#[test]
+fn a_coordinator_may_abort_a_transaction_whose_commit_a_fault_has_destroyed() {
+    assert_passes(include_str!("found/only-copy-of-a-decision-destroyed.toml"));
+}

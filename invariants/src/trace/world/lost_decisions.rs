@@ -27,6 +27,12 @@ impl World {
         })
     }
 
+    /// All transaction logs, until a decision has shown which one is the producer's.
+    fn transaction_logs_of(&self, producer: ProducerId) -> impl Iterator<Item = PartitionId> {
+        let known = self.transaction_logs.get(&producer).filter(|logs| !logs.is_empty());
+        self.transaction_logs().filter(move |id| known.is_none_or(|logs| logs.contains(id)))
+    }
+
     /// A loss since this time in the producer's transaction log, or in `also`.
     pub(crate) fn loss_since(
         &self,
@@ -34,15 +40,22 @@ impl World {
         since: Time,
         also: Option<PartitionId>,
     ) -> Option<(Excuse, PartitionId, Time)> {
-        let known = self.transaction_logs.get(&producer).filter(|logs| !logs.is_empty());
-        let own = self.transaction_logs().filter(|id| known.is_none_or(|logs| logs.contains(id)));
-        own.chain(also)
+        self.transaction_logs_of(producer)
+            .chain(also)
             .find_map(|id| self.losses(id).find(|loss| since <= loss.until).map(|loss| (loss.excuse, id, loss.at)))
     }
 
-    /// True if the producer's transaction log has lost committed records since a decision.
+    /// True if the producer's transaction log has lost committed records since a decision, in an election or because a
+    /// fault has destroyed every copy.
     pub(crate) fn excuses_lost_decision(&self, producer: ProducerId, decided_at: Time) -> bool {
+        let destroyed = |id: PartitionId| {
+            let mut batches = self.partition(id)?.losses.destroyed().iter();
+            batches
+                .find(|one| one.was_acknowledged && decided_at <= one.at)
+                .map(|one| (Excuse::DestroyedRecords, id, one.at))
+        };
         self.loss_since(producer, decided_at, None)
+            .or_else(|| self.transaction_logs_of(producer).find_map(destroyed))
             .is_some_and(|(excuse, id, at)| self.excuses_since(excuse, None, Some(id), Some(at)))
     }
 
