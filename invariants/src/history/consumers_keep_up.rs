@@ -79,8 +79,9 @@ pub(crate) fn judge(
             let is_first = consumer.read.insert(key);
             let passed = calm.imported.get(table.keys.get(key)).filter(|_| is_first).copied().unwrap_or(0);
             let turns = if has_small_responses { 2 * consumer.served.len() } else { 0 };
-            // A consumer has one fetch in flight to each broker, and a new partition is only in the next one.
-            let fetch = if consumer.new.remove(&key) { 2 * fetch } else { fetch };
+            // A consumer has one fetch in flight to each broker, and a new partition is only in the next one. A slow
+            // consumer spends two polls on the earlier fetch.
+            let (fetch, turns) = if consumer.new.remove(&key) { (2 * fetch, turns + 2) } else { (fetch, turns) };
             let Some(since) = committed[first.record as usize].map(|time| time.max(served)) else { continue };
             let overlapping = periods[periods.partition_point(|(_, to)| *to <= since)..].iter();
             for &(from, to) in overlapping.take_while(|(from, _)| *from < now) {

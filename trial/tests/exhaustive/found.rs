@@ -414,3 +414,8 @@ fn an_eligible_replica_may_return_without_the_records_that_a_handover_brought_ba
 fn a_coordinator_may_abort_a_transaction_whose_commit_a_fault_has_destroyed() {
     assert_passes(include_str!("found/only-copy-of-a-decision-destroyed.toml"));
 }
+
+#[test]
+fn a_slow_consumer_may_miss_a_new_partition_in_its_first_fetch() {
+    assert_passes(include_str!("found/slow-consumer-with-new-partitions.toml"));
+}
