@@ -19,7 +19,7 @@ use crate::cluster::discovery;
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair, stored};
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 use crate::disks::log_repair::{self, ClosedLog};
-use crate::disks::moved_logs::FORMER_LOG;
+use crate::disks::moved_logs::{self, FORMER_LOG};
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{journal_replay, partition_directories, set_aside};
 
@@ -282,7 +282,12 @@ pub async fn restore_set_aside<H: Host>(
         owner.map(|topic| image.topics.contains_key(&topic))
     };
     for (name, _) in &entry.logs {
-        let exists = |directory: &&String| disk.list(&format!("{directory}/{name}")).is_ok();
+        // A move between log directories has a marked copy beside the log, and the next start tells them apart.
+        let is_copy = |parent: &str| moved_logs::is_marked(disk, &format!("{parent}/{name}")).unwrap_or(false);
+        let exists = |other: &&String| {
+            disk.list(&format!("{other}/{name}")).is_ok()
+                && (*other == directory || is_copy(other) == is_copy(&entry.path))
+        };
         if name != LOG_NAME
             && let Some(other) = config.log_directories.iter().find(exists)
         {

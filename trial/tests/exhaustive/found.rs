@@ -419,3 +419,8 @@ fn a_coordinator_may_abort_a_transaction_whose_commit_a_fault_has_destroyed() {
 fn a_slow_consumer_may_miss_a_new_partition_in_its_first_fetch() {
     assert_passes(include_str!("found/slow-consumer-with-new-partitions.toml"));
 }
+
+#[test]
+fn a_log_is_restored_beside_the_marked_copy_of_its_move() {
+    assert_passes(include_str!("found/restore-a-log-beside-its-marked-copy.toml"));
+}
