@@ -52,6 +52,8 @@ pub struct PartitionState {
     pub in_sync: BTreeSet<BrokerId>,
     /// The in-sync set, and former members until a leader has stopped waiting for them.
     pub(crate) electable: SortedSet<BrokerId>,
+    /// The brokers that the leader has proposed for the in-sync set, without a decision so far.
+    pub(crate) proposed: SortedSet<BrokerId>,
     /// When each broker last left the in-sync set.
     left_at: SortedMap<BrokerId, Time>,
     /// When a leader last added each broker to the in-sync set, with its log open.
@@ -211,6 +213,14 @@ impl ClusterView {
                 let state = Arc::make_mut(&mut self.partitions).get_mut(partition);
                 if let Some(state) = state.filter(|state| state.version == (*epoch, *partition_epoch)) {
                     state.electable = at_most.iter().copied().collect();
+                    state.proposed.retain(|broker| at_most.contains(broker));
+                }
+                Vec::new()
+            }
+            Event::InSyncProposed { partition, epoch, partition_epoch, members } => {
+                let state = Arc::make_mut(&mut self.partitions).get_mut(partition);
+                if let Some(state) = state.filter(|state| state.version == (*epoch, *partition_epoch)) {
+                    state.proposed.extend(members.iter().map(|(broker, _)| *broker));
                 }
                 Vec::new()
             }
@@ -428,6 +438,7 @@ impl PartitionState {
             self.online_at = Some(now);
         }
         self.version = version;
+        self.proposed.clear();
         self.electable.extend(&in_sync);
         self.left_at.extend(self.in_sync.difference(&in_sync).map(|broker| (*broker, now)));
         let before = (std::mem::replace(&mut self.leader, leader), std::mem::replace(&mut self.in_sync, in_sync));

@@ -424,3 +424,8 @@ fn a_slow_consumer_may_miss_a_new_partition_in_its_first_fetch() {
 fn a_log_is_restored_beside_the_marked_copy_of_its_move() {
     assert_passes(include_str!("found/restore-a-log-beside-its-marked-copy.toml"));
 }
+
+#[test]
+fn a_disk_is_not_lost_while_its_replica_is_proposed_for_the_in_sync_set() {
+    assert_passes(include_str!("found/proposed-replica-loses-its-disk.toml"));
+}

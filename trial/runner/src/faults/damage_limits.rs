@@ -154,6 +154,7 @@ pub(super) fn may_lose_a_disk(
     for (name, state) in view.live_partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
         let is_in_sync = nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id));
         let is_electable = nodes.broker(member).is_some_and(|id| state.electable.contains(&id));
+        let is_proposed = nodes.broker(member).is_some_and(|id| state.proposed.contains(&id));
         if !is_lost(&nodes.log_directory(member, &name))
             && !former_log(member, &name, nodes).is_some_and(|log| is_lost(&log))
         {
@@ -166,7 +167,7 @@ pub(super) fn may_lose_a_disk(
             && others_in_sync(member, &name, state, nodes).next().is_none()
         {
             decision = decision.max(Decision::MustBeRepaired);
-        } else if is_in_sync && state.leader.is_some() {
+        } else if (is_in_sync || is_proposed) && state.leader.is_some() {
             decision = decision.max(Decision::MustWait);
         }
         reset_logs.push(name);
