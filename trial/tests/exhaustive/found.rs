@@ -429,3 +429,13 @@ fn a_log_is_restored_beside_the_marked_copy_of_its_move() {
 fn a_disk_is_not_lost_while_its_replica_is_proposed_for_the_in_sync_set() {
     assert_passes(include_str!("found/proposed-replica-loses-its-disk.toml"));
 }
+
+#[test]
+fn a_broker_opens_a_shorter_second_log_after_a_remount() {
+    assert_passes(include_str!("found/shorter-second-log-after-a-remount.toml"));
+}
+
+#[test]
+fn a_broker_opens_a_second_log_with_other_records_after_a_remount() {
+    assert_passes(include_str!("found/other-second-log-after-a-remount.toml"));
+}

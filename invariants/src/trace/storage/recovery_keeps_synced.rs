@@ -92,6 +92,7 @@ impl Invariant for RecoveryKeepsSynced {
                     ));
                 };
                 match replica.synced {
+                    _ if replica.second_log.as_ref().is_some_and(|second| second.end == log_end) => Ok(()),
                     Some(synced) if log_end < synced => Err(format!(
                         "{partition}: the log of {name} ends at {log_end} after recovery, but was synced up to {synced}"
                     )),

@@ -333,10 +333,15 @@ impl Invariant for ProducerStateIsItsRebuild {
             Event::Recovered { partition, log_start, log_end, .. } => {
                 let is_new = !self.logs.contains_key(&(partition, node));
                 let unsynced = before.replica(partition, node).filter(|one| one.lost_power && !self.flush_on_commit);
-                // After a directory is put back, the broker may open a longer copy of the log from another one.
-                let is_other_copy = before
-                    .replica(partition, node)
-                    .is_some_and(|one| one.rolled_back_at.is_some() && one.end.max(log_start) < log_end);
+                // After a directory is put back, the broker may open a second log from another one.
+                let is_other_copy = before.replica(partition, node).is_some_and(|one| {
+                    one.rolled_back_at.is_some()
+                        && (one.end.max(log_start) < log_end
+                            || one
+                                .second_log
+                                .as_ref()
+                                .is_some_and(|second| second.end == log_end && one.end != log_end))
+                });
                 let log = self.log(partition, node);
                 log.is_in_doubt |= is_other_copy;
                 log.is_in_doubt |= unsynced.and_then(|one| one.cut_unsafely).is_some_and(|cut| cut < log_end);

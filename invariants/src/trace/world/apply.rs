@@ -136,8 +136,10 @@ impl World {
             let replica = self.replica_mut(partition, node);
             // Leaders may still count what the node reported from its newer disk.
             let (reached, reached_safely) = (replica.reached, replica.reached_safely);
+            let second_log = (replica.damaged_at != rolled_back_at).then(|| Box::new(replica.clone()));
             *replica =
                 Replica { reached, reached_safely, rolled_back_at, silent_loss, has_made_up_rollback: false, ..old };
+            replica.second_log = second_log;
         }
         self.life_ended(node);
     }
@@ -244,6 +246,12 @@ impl World {
                     self.apply_local_start(partition, node, log_start);
                 }
                 let replica = self.replica_mut(partition, node);
+                if let Some(second) =
+                    replica.second_log.take().filter(|second| second.end == log_end && replica.end != log_end)
+                {
+                    (replica.log, replica.transactions, replica.end) = (second.log, second.transactions, second.end);
+                    (replica.start, replica.synced) = (second.start, second.synced);
+                }
                 if replica.end < log_start {
                     // It stopped after it had moved to its leader's start, and before it reported that.
                     replica.transactions.reset();

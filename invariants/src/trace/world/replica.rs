@@ -31,6 +31,9 @@ pub(crate) struct Replica {
     pub(crate) synced_max: Offset,
     /// Reset when the process ends.
     pub(crate) high_watermark: Offset,
+    /// The log that it kept in another log directory while this one's disk was away. Its next start opens one of the
+    /// two.
+    pub(crate) second_log: Option<Box<Replica>>,
     /// What it has reported for records that an election has given up. If a handover commits them again, it has
     /// nothing new to report.
     pub(crate) given_up_watermark: Offset,
