@@ -113,15 +113,25 @@ impl ConvergesAfterHealing {
 
     /// The partitions that only an unclean election brings online, and for which the operator may request one: they
     /// have never committed a record, or the controller distrusts the other replicas because they have crashed with
-    /// `flush.policy=os`. Those must be complete, unless the claims allow the election.
+    /// `flush.policy=os`.
     pub(crate) fn awaiting_election(&self, world: &World) -> impl Iterator<Item = PartitionId> {
-        let offline = self.partitions.iter().filter(|(id, state)| self.is_on_replaced_disks(**id, state));
+        let offline = self.partitions.iter().filter(|(_, state)| state.leader.is_none() && state.in_sync.len() == 1);
         offline.filter_map(move |(&id, state)| {
+            let (is_replaced, is_empty) =
+                (self.is_on_replaced_disks(id, state), world.high_watermark(id) == Offset::ZERO);
+            // No file shows that the controller has placed a new replica in a directory that was already lost.
+            let may_be_replaced = state
+                .in_sync
+                .iter()
+                .filter_map(|broker| world.node_of(*broker))
+                .any(|node| world.faults.is_up(node) && world.faults.first(Effect::DiskFailure, node).is_some());
             let mut others = state.replicas.iter().filter(|broker| !self.replaced.holds(id, **broker)).peekable();
-            let may_elect = !world.flush_on_commit
+            let are_distrusted = !world.flush_on_commit
                 && others.peek().is_some()
-                && (world.unclean_election || others.all(|broker| world.is_complete(id, *broker)));
-            (may_elect || world.high_watermark(id) == Offset::ZERO).then_some(id)
+                && (world.unclean_election
+                    || world.electable(id).next().is_none()
+                    || others.all(|broker| world.is_complete(id, *broker)));
+            (is_replaced && are_distrusted || is_empty && (is_replaced || may_be_replaced)).then_some(id)
         })
     }
 

@@ -439,3 +439,13 @@ fn a_broker_opens_a_shorter_second_log_after_a_remount() {
 fn a_broker_opens_a_second_log_with_other_records_after_a_remount() {
     assert_passes(include_str!("found/other-second-log-after-a-remount.toml"));
 }
+
+#[test]
+fn the_operator_elects_when_no_replica_can_be_trusted() {
+    assert_passes(include_str!("found/no-trusted-replica-after-a-disk-is-replaced.toml"));
+}
+
+#[test]
+fn the_operator_elects_for_an_empty_partition_in_a_lost_directory() {
+    assert_passes(include_str!("found/empty-partition-in-a-lost-directory.toml"));
+}

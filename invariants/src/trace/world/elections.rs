@@ -16,19 +16,23 @@ const ELECTION: Duration = Duration::from_secs(1);
 impl World {
     /// True if a setting or a request allows an unclean election of this partition now. A claim alone does not.
     pub(crate) fn allows_unclean_election(&self, partition: PartitionId) -> bool {
-        if !self.unclean_election || partition == PartitionId::METADATA {
+        if partition == PartitionId::METADATA {
             return false;
+        }
+        let name = self.topic_names.get(&partition.topic);
+        let is_requested = |order: &Order| {
+            let Order::Rescue { topic, partitions } = order else { return false };
+            Some(topic) == name && partitions.contains(&partition.index)
+        };
+        if !self.unclean_election {
+            // The operator of the recovery phase requests one if crashes have left no replica that can be trusted.
+            return !self.flush_on_commit && self.orders.unconfirmed().any(is_requested);
         }
         if self.orders.is_empty() || self.has_external_clients || self.is_of_a_program(partition) {
             // Their requests are not in the trace.
             return true;
         }
-        let Some(name) = self.topic_names.get(&partition.topic) else { return false };
-        let is_requested = |order: &Order| {
-            matches!(
-                order, Order::Rescue { topic, partitions } if topic == name && partitions.contains(&partition.index)
-            )
-        };
+        let Some(name) = name else { return false };
         let is_enabled = match self.orders.setting(name, SETTING) {
             Some((values, _)) => values.iter().any(|value| value.trim().eq_ignore_ascii_case("true")),
             None => self.orders.configured(SETTING).is_some(),
