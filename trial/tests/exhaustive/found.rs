@@ -449,3 +449,8 @@ fn the_operator_elects_when_no_replica_can_be_trusted() {
 fn the_operator_elects_for_an_empty_partition_in_a_lost_directory() {
     assert_passes(include_str!("found/empty-partition-in-a-lost-directory.toml"));
 }
+
+#[test]
+fn replicas_stay_eligible_after_a_stop_during_their_registration() {
+    assert_passes(include_str!("found/stops-during-registrations-and-a-power-loss.toml"));
+}

@@ -48,9 +48,11 @@ impl Controller {
             listeners: (!registrant.listeners.is_empty()).then(|| registrant.listeners.clone()),
             directory_epochs: Some(inherited_epochs(&self.image, registrant)).filter(|epochs| !epochs.is_empty()),
         }));
-        // A clean shutdown counts only if it ended the latest registration. A later one may have written more.
-        let known = self.image.brokers.get(&registrant.broker).map(|known| known.epoch);
-        let stopped_in_order = registrant.previous_epoch.is_some() && registrant.previous_epoch == known;
+        // A clean shutdown does not count if a later registration may have written more.
+        let known = self.image.brokers.get(&registrant.broker);
+        let stopped_in_order = known
+            .zip(registrant.previous_epoch)
+            .is_some_and(|(known, previous)| previous == known.epoch || known.has_not_served_since(previous));
         if stopped_in_order {
             model::reached!("a broker came back that had stopped in order");
         }

@@ -31,6 +31,13 @@ impl Registration {
         self.epoch_of(directory).is_some_and(|known| found < known)
     }
 
+    /// True if the registrations after `epoch` have not reached the directories, and so were never unfenced. A process
+    /// that is stopped while it registers leaves the clean shutdown file of its predecessor.
+    pub(super) fn has_not_served_since(&self, epoch: BrokerEpoch) -> bool {
+        let written = self.directory_epochs.iter().map(|&(_, written)| written).max();
+        self.fenced && epoch < self.epoch && written.is_some_and(|written| written <= epoch)
+    }
+
     /// Heartbeat entries that change the metadata: rolled-back directories, and those now at this registration's epoch.
     pub(super) fn changed_directory_epochs(&self, heartbeat: &Heartbeat) -> DirectoryEpochs {
         let is_changed = |&(directory, found): &(DirectoryId, BrokerEpoch)| {

@@ -99,7 +99,12 @@ impl Cluster {
         }
     }
 
-    fn register_after(&mut self, broker: i32, incarnation: u128, previous_epoch: Option<BrokerEpoch>) -> BrokerEpoch {
+    pub(super) fn register_after(
+        &mut self,
+        broker: i32,
+        incarnation: u128,
+        previous_epoch: Option<BrokerEpoch>,
+    ) -> BrokerEpoch {
         let registrant = Registrant { incarnation, previous_epoch, ..self.registrant(broker) };
         let mut decision = self.ask(Command::RegisterBroker(registrant.clone()));
         if let Err(Refusal::DuplicateBrokerRegistration { .. }) = decision {

@@ -60,6 +60,25 @@ fn a_rolled_back_replica_waits_for_the_others_and_rejoins() {
 }
 
 #[test]
+fn a_clean_shutdown_counts_until_a_later_registration_has_served() {
+    for (has_served, in_sync) in [(false, ids(&[1, 2])), (true, ids(&[2]))] {
+        let mut cluster = Cluster::forgetful(0);
+        let [clean, _] = [1, 2].map(|broker| {
+            cluster.directories.insert(broker, vec![disk(broker)]);
+            start(&mut cluster, broker, BrokerEpoch(-1))
+        });
+        let orders = cluster.orders(&[1, 2]);
+        lose_power(&mut cluster);
+        let later = cluster.register_after(1, 1 << 100, Some(clean));
+        if has_served {
+            report(&mut cluster, 1, later, true);
+        }
+        cluster.register_after(1, 1 << 101, Some(clean));
+        assert_eq!(cluster.partition(orders).in_sync, in_sync, "has served: {has_served}");
+    }
+}
+
+#[test]
 fn a_rolled_back_replica_leads_if_the_bug_is_planted() {
     let (mut cluster, orders, [[old, _], ..]) = cluster(Planted::NONE.with(Bug::RolledBackDiskLeads), &[1, 2, 3]);
     lose_power(&mut cluster);
