@@ -313,6 +313,8 @@ pub async fn restore_set_aside<H: Host>(
     let failed = |error: io::Error| StorageError::of(directory, &error);
     // The directory's mark would count as proof that these partitions were deleted.
     CommitMark::remove(disk, directory).await.map_err(failed)?;
+    // A log that was set aside after a crash may end in a torn write, which after a clean shutdown counts as damage.
+    storage::clean_shutdown::take(disk, directory, host.planted()).await.map_err(failed)?;
     if is_metadata {
         repair::forget_history(config, disk).await?;
         repair::mark_restored(config, disk).await?;

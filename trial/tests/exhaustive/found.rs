@@ -454,3 +454,8 @@ fn the_operator_elects_for_an_empty_partition_in_a_lost_directory() {
 fn replicas_stay_eligible_after_a_stop_during_their_registration() {
     assert_passes(include_str!("found/stops-during-registrations-and-a-power-loss.toml"));
 }
+
+#[test]
+fn a_torn_log_is_restored_after_a_clean_shutdown() {
+    assert_passes(include_str!("found/torn-log-is-restored-after-a-clean-shutdown.toml"));
+}
