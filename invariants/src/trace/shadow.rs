@@ -73,11 +73,18 @@ impl Shadow {
     }
 
     /// Replaces the batches that a compacted batch overlaps. Does nothing if there are none.
+    ///
+    /// A power loss can undo a compaction that had merged batches. The next one may then cover a part of the merged
+    /// batch, and the rest of it stays.
     pub(crate) fn compact(&mut self, batch: Batch) {
         let from = self.first_past(batch.base);
         let count = self.0[from..].iter().take_while(|other| other.base < batch.end).count();
         if 0 < count {
-            self.0.splice(from..from + count, [batch]);
+            let (first, last) = (self.0[from], self.0[from + count - 1]);
+            let before =
+                (first.is_compacted() && first.base < batch.base).then_some(Batch { end: batch.base, ..first });
+            let after = (last.is_compacted() && batch.end < last.end).then_some(Batch { base: batch.end, ..last });
+            self.0.splice(from..from + count, before.into_iter().chain([batch]).chain(after));
         }
     }
 

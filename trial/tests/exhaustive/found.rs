@@ -459,3 +459,8 @@ fn replicas_stay_eligible_after_a_stop_during_their_registration() {
 fn a_torn_log_is_restored_after_a_clean_shutdown() {
     assert_passes(include_str!("found/torn-log-is-restored-after-a-clean-shutdown.toml"));
 }
+
+#[test]
+fn a_power_loss_undoes_a_compaction_that_merged_batches() {
+    assert_passes(include_str!("found/power-loss-undoes-merged-batches.toml"));
+}
