@@ -464,3 +464,8 @@ fn a_torn_log_is_restored_after_a_clean_shutdown() {
 fn a_power_loss_undoes_a_compaction_that_merged_batches() {
     assert_passes(include_str!("found/power-loss-undoes-merged-batches.toml"));
 }
+
+#[test]
+fn every_replica_of_a_new_partition_is_placed_in_a_lost_directory() {
+    assert_passes(include_str!("found/every-new-replica-in-a-lost-directory.toml"));
+}

@@ -4,7 +4,7 @@
 //! controller can know whether it is complete. Nor can one after the replica may have lost data, or has reported a
 //! damaged log, until it rejoins.
 
-use evidence::{Entry, Harm, OperatorStep, What};
+use evidence::{Effect, Entry, Harm, OperatorStep, What};
 use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerEpoch, BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId, Time};
 
@@ -20,7 +20,7 @@ pub(super) struct Electable {
     failed: SortedMap<BrokerId, Time>,
 }
 
-/// A broker proves a clean shutdown with its epoch. It cannot if it stopped before it learned of its last registration,
+/// A broker proves a clean shutdown with its epoch. That may fail if it has not learned of its last registration,
 /// or if an administrator has removed that.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Registrations {
@@ -127,6 +127,15 @@ impl World {
                 own.known = own.known.max(Some(epoch).filter(|_| owner == node));
                 if is_new && has_missed_one && !self.flush_on_commit {
                     self.suspect(owner, |_| true);
+                }
+                if is_new && self.faults.first(Effect::DiskFailure, owner).is_some() {
+                    // The controller may have placed new replicas in a directory that the broker had already lost.
+                    let ids = self.known.iter().map(|known| known.id);
+                    let is_new_replica = |id: &PartitionId| {
+                        self.replica(*id, owner).is_none() && self.high_watermark(*id) == Offset::ZERO
+                    };
+                    let unopened: Vec<PartitionId> = ids.filter(is_new_replica).collect();
+                    self.suspect(owner, |id| unopened.contains(&id));
                 }
                 if let Some(last) = self.unclean_stops.get_mut(&owner).filter(|last| **last < Some(epoch)) {
                     *last = Some(epoch);
