@@ -75,7 +75,8 @@ excuses! {
             covers: "the batches that no disk has intact right after the fault, and those of the transactions that \
                      were open there, but no later batch at their offsets; their leader epochs, the sequence that \
                      their producer is expected to send, and the copy that its retry writes, with its place in their \
-                     order; another decision of a transaction whose transaction log has lost such a batch since";
+                     order; a second copy of the later batches that were in doubt then; another decision of a \
+                     transaction whose transaction log has lost such a batch since";
         /// A broker whose disk has an injected fault may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault",
             covers: "one node, until its first start after the fault; or one failed replica, until it is removed, or \

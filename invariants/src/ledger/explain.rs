@@ -83,12 +83,18 @@ impl<'a> Ledger<'a> {
                         .filter(|_| anomaly == Anomaly::Duplicate);
                     Some((Excuse::DestroyedRecords, at?))
                 };
+                // The retry of a destroyed batch is out of sequence, so the Java client sends it and the batches
+                // after it again in a new epoch.
+                let renumbered = || {
+                    let first = offsets.first().filter(|_| anomaly == Anomaly::Duplicate && offsets.len() == 2)?;
+                    self.destroyed_attempt(sent.record, *first)
+                };
                 match self.client(row) {
                     client if client.is_declared && !has_retried => None,
                     client if client.is_declared && !client.terms.idempotent => {
                         Some((Excuse::Retry, period(row).start))
                     }
-                    _ => replaced().or_else(destroyed).or_else(|| {
+                    _ => replaced().or_else(destroyed).or_else(renumbered).or_else(|| {
                         let (sending, mut all) = (period(row), self.log_of(sent.record).idle.iter());
                         let idle = all.find(|idle| sending.start <= idle.start && idle.end <= sending.end)?;
                         Some((Excuse::ExpiredProducer, idle.end))

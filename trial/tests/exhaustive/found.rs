@@ -469,3 +469,8 @@ fn a_power_loss_undoes_a_compaction_that_merged_batches() {
 fn every_replica_of_a_new_partition_is_placed_in_a_lost_directory() {
     assert_passes(include_str!("found/every-new-replica-in-a-lost-directory.toml"));
 }
+
+#[test]
+fn batches_are_sent_again_in_a_new_epoch_after_a_destroyed_one() {
+    assert_passes(include_str!("found/batches-are-renumbered-after-a-destroyed-one.toml"));
+}
