@@ -84,8 +84,14 @@ impl Exchange<'_> {
     fn log_starts(&self) -> RangeInclusive<Offset> {
         let furthest = self.world.furthest_start(self.request.partition);
         // A follower without the metadata takes its leader's local start for the log start. Clients ask the leader.
-        let is_unaware = !self.before.role.is_leader && !self.world.knows_of_tiering(self.request.partition, self.node);
-        self.before.start..=if is_unaware { furthest.max(self.replica.start) } else { furthest }
+        if self.before.role.is_leader {
+            self.before.start..=furthest
+        } else if self.world.knows_of_tiering(self.request.partition, self.node) {
+            // It may have learned of tiering while the request waited.
+            self.before.start.min(self.replica.start_min())..=furthest.max(self.before.start)
+        } else {
+            self.before.start..=furthest.max(self.replica.start)
+        }
     }
 
     /// A replica that has restarted does not report the high watermark from its checkpoint.

@@ -474,3 +474,8 @@ fn every_replica_of_a_new_partition_is_placed_in_a_lost_directory() {
 fn batches_are_sent_again_in_a_new_epoch_after_a_destroyed_one() {
     assert_passes(include_str!("found/batches-are-renumbered-after-a-destroyed-one.toml"));
 }
+
+#[test]
+fn a_follower_learns_of_tiering_while_a_fetch_waits() {
+    assert_passes(include_str!("found/follower-learns-of-tiering-during-a-fetch.toml"));
+}

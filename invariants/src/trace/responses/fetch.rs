@@ -15,8 +15,8 @@ impl Exchange<'_> {
         if is_follower && self.world.brings_back(self.request.partition, self.node, fetched.high_watermark) {
             return Ok(());
         }
-        if offset < self.before.start || self.replica.end < offset {
-            let (start, end) = (self.before.start, self.replica.end);
+        let (start, end) = (*self.log_starts().start(), self.replica.end);
+        if offset < start || end < offset {
             return Err(format!("the error must be OffsetOutOfRange: the log has the offsets {start}..{end}"));
         }
         within("the log start offset", fetched.log_start, self.log_starts())?;

@@ -31,7 +31,7 @@ impl Exchange<'_> {
                 let committed = *self.high_watermarks().end();
                 let end =
                     if self.request.read_committed { *self.last_stable_offsets(committed).end() } else { committed };
-                within("the offset", offset, self.before.start..=end.plus(-1))?;
+                within("the offset", offset, *self.log_starts().start()..=end.plus(-1))?;
                 log.holding(offset).map_or(LeaderEpoch::NONE..=current, |batch| batch.epoch..=batch.epoch)
             }
             EdgeKind::EndOf(asked) if current < asked => {
