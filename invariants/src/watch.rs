@@ -313,7 +313,7 @@ impl Watch {
         {
             self.remade.insert(name.clone());
         }
-        self.calm.observe(entry, node, self.world.annotation.as_ref());
+        self.calm.observe(entry, node, &self.world);
         self.fates.observe(entry, node, &self.world);
         self.world.apply(entry, node);
         self.fates.observe_log_starts(entry, &self.world);

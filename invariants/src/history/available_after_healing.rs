@@ -15,11 +15,11 @@ use evidence::history::{Kind, Row};
 use evidence::internal::MemberEvent;
 use evidence::{Annotation, Effect, Entry, Key, NodeName, Outcome, Table, What};
 use model::sorted::{SortedMap, SortedSet};
-use model::{EntityName, Event, QuotaEntity, QuotaKey, SecurityChange, Time};
+use model::{EntityName, Event, PartitionId, QuotaEntity, QuotaKey, SecurityChange, Time};
 
 use crate::Verdict;
 use crate::ledger::Ledger;
-use crate::trace::NodeId;
+use crate::trace::{NodeId, World};
 
 const NAME: &str = "available again within a bound after healing";
 
@@ -49,6 +49,10 @@ pub(crate) struct Calm {
     with_failed_directory: SortedSet<NodeId>,
     /// The periods in which there was such a node.
     pub(super) failed_directories: Vec<Range<Time>>,
+    /// Since when each partition has had no leader.
+    leaderless: SortedMap<PartitionId, Time>,
+    /// The periods in which a partition had no leader, and faults had left no replica that a controller could trust.
+    waits_for_operator: Vec<Range<Time>>,
     /// How many offsets each key had when the run began. They are not in the history.
     pub(super) imported: SortedMap<String, usize>,
     /// When each quota that can slow the scenario's consumers was first set, and last removed.
@@ -76,8 +80,10 @@ fn is_client(node: &NodeName) -> bool {
 }
 
 impl Calm {
-    pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId, annotation: Option<&Annotation>) {
+    pub(crate) fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) {
+        let annotation = before.annotation.as_ref();
         self.end = self.end.max(entry.time);
+        self.track_leaders(entry, before);
         if let What::Witnessed(Event::SecurityChanged { change, .. }) = &entry.what
             && let SecurityChange::Quota { entity, key, rate } = &**change
             && matches!(key, QuotaKey::ConsumerByteRate | QuotaKey::RequestPercentage)
@@ -188,6 +194,33 @@ impl Calm {
         self.changes.push((entry.time, change));
     }
 
+    fn track_leaders(&mut self, entry: &Entry, before: &World) {
+        let What::Witnessed(Event::PartitionChanged { partition, leader, partition_epoch, .. }) = entry.what else {
+            return;
+        };
+        let newest = before.partition(partition).and_then(|state| state.newest());
+        if newest.is_some_and(|newest| partition_epoch <= newest.partition_epoch) {
+            return;
+        }
+        if leader.is_none() {
+            self.leaderless.entry(partition).or_insert(entry.time);
+        } else if let Some(since) = self.leaderless.remove(&partition)
+            && before.electable(partition).next().is_none()
+        {
+            self.waits_for_operator.push(since..entry.time);
+        }
+    }
+
+    /// Removes from `windows` the periods in which a partition waited for an unclean election. Its consumers, and the
+    /// groups that it coordinates, could make no progress then.
+    pub(super) fn without_waits_for_operator(&self, mut windows: Vec<(Time, Time)>) -> Vec<(Time, Time)> {
+        for wait in &self.waits_for_operator {
+            let parts = |(from, to): (Time, Time)| [(from, to.min(wait.start)), (from.max(wait.end), to)];
+            windows = windows.into_iter().flat_map(parts).filter(|(from, to)| from < to).collect();
+        }
+        windows
+    }
+
     fn classify_unrest(&mut self, Entry { what, node, time, .. }: &Entry, annotation: Option<&Annotation>) {
         match what {
             What::FaultBegan { .. } | What::FaultEnded { .. } => {}
@@ -236,7 +269,7 @@ impl Calm {
 
     /// The same for the servers: clients may be stopped or paused meanwhile.
     pub(super) fn windows_of_servers(&self) -> Vec<(Time, Time)> {
-        self.windows_despite(&self.of_clients, self.end)
+        self.without_waits_for_operator(self.windows_despite(&self.of_clients, self.end))
     }
 
     fn windows_despite(&self, ignored: &SortedSet<u32>, end: Time) -> Vec<(Time, Time)> {

@@ -124,7 +124,7 @@ pub(crate) fn judge(
 /// The periods that are judged, in order.
 fn quiet_periods(calm: &Calm, after_faults: Duration) -> Vec<(Time, Time)> {
     let mut periods = Vec::new();
-    for (from, to) in calm.windows(calm.end()) {
+    for (from, to) in calm.without_waits_for_operator(calm.windows(calm.end())) {
         // Its replicas stay offline after the fault, so a new leader may have too few in sync to commit records.
         let failed = calm.failed_directories.iter().find(|period| from < period.end);
         let to = failed.map_or(to, |period| period.start.min(to));

@@ -479,3 +479,8 @@ fn batches_are_sent_again_in_a_new_epoch_after_a_destroyed_one() {
 fn a_follower_learns_of_tiering_while_a_fetch_waits() {
     assert_passes(include_str!("found/follower-learns-of-tiering-during-a-fetch.toml"));
 }
+
+#[test]
+fn a_consumer_waits_while_its_partition_waits_for_an_unclean_election() {
+    assert_passes(include_str!("found/consumer-waits-for-an-unclean-election.toml"));
+}
