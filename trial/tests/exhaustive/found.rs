@@ -484,3 +484,8 @@ fn a_follower_learns_of_tiering_while_a_fetch_waits() {
 fn a_consumer_waits_while_its_partition_waits_for_an_unclean_election() {
     assert_passes(include_str!("found/consumer-waits-for-an-unclean-election.toml"));
 }
+
+#[test]
+fn a_follower_copies_a_marker_that_a_handover_has_brought_back() {
+    assert_passes(include_str!("found/marker-returns-with-a-handover.toml"));
+}

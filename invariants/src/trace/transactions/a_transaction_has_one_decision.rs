@@ -24,7 +24,8 @@ pub(crate) struct ATransactionHasOneDecision {
     /// The last decision, by producer, the epoch of its markers, and whether that is the epoch of its records too.
     decided: SortedMap<(ProducerId, i16, bool), Decided>,
     /// Markers of producers that keep their epoch. Followers may copy them after the next transaction is decided.
-    markers: SortedMap<(PartitionId, Offset), bool>,
+    /// An offset can have several, because a handover may bring back the one that an election has replaced.
+    markers: SortedSet<(PartitionId, Offset, ProducerId, bool)>,
     /// Every decision in an epoch that its producer kept.
     outcomes: SortedSet<(ProducerId, i16, bool)>,
     /// When the decisions were made that were lost, and made otherwise afterwards. Logs can have either marker.
@@ -144,7 +145,8 @@ impl Invariant for ATransactionHasOneDecision {
                 // A leader's marker is never a copy, even at the offset of a truncated one.
                 let replica = before.replica(partition, node);
                 let leads = replica.is_some_and(|replica| replica.leading.is_some());
-                let is_copy = !leads && self.markers.get(&(partition, offset)) == Some(&is_commit);
+                let marker = (partition, offset, producer, is_commit);
+                let is_copy = !leads && self.markers.contains(&marker);
                 let last = replica.and_then(|one| one.transactions.last(producer, offset));
                 let ends_own_epoch = last.is_some_and(|last| !last.is_marker() && last.epoch == epoch);
                 let newest = before.partition(partition).and_then(|state| state.newest());
@@ -179,12 +181,12 @@ impl Invariant for ATransactionHasOneDecision {
                 let why = match (self.decided.get_mut(&(producer, epoch, true)), bumped) {
                     (Some(_), _) if is_copy => return Ok(()),
                     (Some(kept), _) if kept.is_commit == is_commit => {
-                        self.markers.insert((partition, offset), is_commit);
+                        self.markers.insert(marker);
                         kept.has_marker = true;
                         return Ok(());
                     }
                     (Some(_), _) if has_no_effect && self.outcomes.contains(&(producer, epoch, is_commit)) => {
-                        self.markers.insert((partition, offset), is_commit);
+                        self.markers.insert(marker);
                         return Ok(());
                     }
                     (_, Some(decision))
@@ -205,7 +207,7 @@ impl Invariant for ATransactionHasOneDecision {
                     return Ok(());
                 }
                 if !is_commit && (is_copy || before.excuses_abort(node, partition, producer)) {
-                    self.markers.insert((partition, offset), false);
+                    self.markers.insert(marker);
                     return Ok(());
                 }
                 return Err(format!(
