@@ -489,3 +489,8 @@ fn a_consumer_waits_while_its_partition_waits_for_an_unclean_election() {
 fn a_follower_copies_a_marker_that_a_handover_has_brought_back() {
     assert_passes(include_str!("found/marker-returns-with-a-handover.toml"));
 }
+
+#[test]
+fn a_streams_group_changes_when_its_coordinator_resumes() {
+    assert_passes(include_str!("found/streams-group-changes-when-it-resumes.toml"));
+}

@@ -255,6 +255,8 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         let mut not_before = Time::ZERO;
         self.begin();
         if buggify!(self.coordinator.host, "a new coordinator read its log again", 0.5)
+            // A streams group may change when it resumes, and its records are not in the log yet.
+            && !self.decisions.iter().any(|decision| matches!(decision, Decision::Append { .. }))
             && let Err(interruption) = self.compare_with_log().await
         {
             return interruption;
