@@ -494,3 +494,8 @@ fn a_follower_copies_a_marker_that_a_handover_has_brought_back() {
 fn a_streams_group_changes_when_its_coordinator_resumes() {
     assert_passes(include_str!("found/streams-group-changes-when-it-resumes.toml"));
 }
+
+#[test]
+fn a_broker_is_stopped_while_it_opens_its_logs() {
+    assert_passes(include_str!("found/stop-while-logs-are-opened.toml"));
+}

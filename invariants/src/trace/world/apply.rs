@@ -165,7 +165,7 @@ impl World {
     fn life_ended(&mut self, node: NodeId) {
         for replica in self.replicas_of(node) {
             replica.leads_no_more();
-            replica.following = None;
+            (replica.following, replica.is_open) = (None, false);
             (replica.high_watermark, replica.given_up_watermark) = (Offset::ZERO, Offset::ZERO);
         }
     }
@@ -257,6 +257,7 @@ impl World {
                     replica.transactions.reset();
                 }
                 replica.begins_at(log_start);
+                replica.is_open = true;
                 self.recovered(entry, node, partition, log_end);
             }
             Event::Appended { partition, epoch, base, end, crc } => {

@@ -85,10 +85,22 @@ impl World {
                 self.unclean_stops.entry(node).or_default();
             }
             What::NodeStopped { .. } => {
+                if !self.flush_on_commit && self.is_recovering(node) {
+                    self.suspect(node, |_| true);
+                }
                 self.registrations.entry(node).and_modify(|own| own.known_at_last_stop = own.known);
             }
             _ => {}
         }
+    }
+
+    /// True if the broker has registered and has not opened all its logs yet. If it is stopped then, it does not wait
+    /// for them, and writes no clean shutdown file.
+    fn is_recovering(&self, node: NodeId) -> bool {
+        let Some(broker) = self.broker(node) else { return false };
+        let is_counted_on = |id| self.partition(id).is_some_and(|state| state.electable.members.contains_key(&broker));
+        self.registrations.get(&node).is_some_and(|own| own.known_at_last_stop < own.known)
+            && self.partitions_of(node).any(|(id, log)| !log.is_open && !self.is_removed(id.topic) && is_counted_on(id))
     }
 
     fn track_in_sync(&mut self, event: &Event, node: NodeId) {
