@@ -77,10 +77,12 @@ impl World {
     }
 
     /// True if a follower had synced up to `end`, lost that to a fault, and has left the in-sync set. Its leader may
-    /// not know yet.
+    /// not know yet. The last member cannot leave the set, but then it has no other leader.
     pub(crate) fn excuses_lost_copy(&self, node: NodeId, partition: PartitionId, end: Offset) -> bool {
         let newest = self.partition(partition).and_then(|state| state.newest());
-        let has_left = newest.zip(self.broker(node)).is_some_and(|(newest, id)| !newest.members.contains(&id));
+        let has_left = newest
+            .zip(self.broker(node))
+            .is_some_and(|(newest, id)| !newest.members.contains(&id) || newest.members.len() == 1);
         self.replica(partition, node).filter(|log| has_left && end <= log.reached_safely).is_some_and(|log| {
             self.excuses_since(Excuse::RolledBackDisk, Some(node), Some(partition), log.rolled_back_at)
                 || self.excuses_since(Excuse::DamagedLog, Some(node), Some(partition), log.damaged_at)
