@@ -113,7 +113,7 @@ impl ConvergesAfterHealing {
 
     /// The partitions that only an unclean election brings online, and for which the operator may request one: they
     /// have never committed a record, or the controller distrusts the other replicas because they have crashed with
-    /// `flush.policy=os`.
+    /// `flush.policy=os`. If the claims allow it, also if a complete replica has left because its disk hung.
     pub(crate) fn awaiting_election(&self, world: &World) -> impl Iterator<Item = PartitionId> {
         let offline = self.partitions.iter().filter(|(_, state)| state.leader.is_none() && state.in_sync.len() == 1);
         offline.filter_map(move |(&id, state)| {
@@ -125,12 +125,17 @@ impl ConvergesAfterHealing {
                 .iter()
                 .filter_map(|broker| world.node_of(*broker))
                 .any(|node| world.faults.is_up(node) && world.faults.first(Effect::DiskFailure, node).is_some());
-            let mut others = state.replicas.iter().filter(|broker| !self.replaced.holds(id, **broker)).peekable();
-            let are_distrusted = !world.flush_on_commit
-                && others.peek().is_some()
-                && (world.unclean_election
-                    || world.electable(id).next().is_none()
-                    || others.all(|broker| world.is_complete(id, *broker)));
+            let others = || state.replicas.iter().filter(|broker| !self.replaced.holds(id, **broker));
+            let is_complete = |broker: &BrokerId| world.is_complete(id, *broker);
+            let is_none_electable = world.faults.healed_at.is_some() && world.electable(id).next().is_none();
+            let are_distrusted = if world.flush_on_commit {
+                let has_hung = |broker: &&BrokerId| {
+                    world.node_of(**broker).is_some_and(|node| world.faults.first(Effect::HungSyncs, node).is_some())
+                };
+                world.unclean_election && is_none_electable && others().filter(has_hung).any(is_complete)
+            } else {
+                others().next().is_some() && (world.unclean_election || is_none_electable || others().all(is_complete))
+            };
             (is_replaced && are_distrusted || is_empty && (is_replaced || may_be_replaced)).then_some(id)
         })
     }

@@ -499,3 +499,8 @@ fn a_streams_group_changes_when_its_coordinator_resumes() {
 fn a_broker_is_stopped_while_it_opens_its_logs() {
     assert_passes(include_str!("found/stop-while-logs-are-opened.toml"));
 }
+
+#[test]
+fn a_leader_whose_disk_hangs_hands_over_to_a_replica_that_was_wiped() {
+    assert_passes(include_str!("found/hung-leader-hands-over-to-a-wiped-disk.toml"));
+}

@@ -26,7 +26,9 @@ impl World {
         };
         if !self.unclean_election {
             // The operator of the recovery phase requests one if crashes have left no replica that can be trusted.
-            return !self.flush_on_commit && self.orders.unconfirmed().any(is_requested);
+            return !self.flush_on_commit
+                && self.faults.healed_at.is_some()
+                && self.orders.unconfirmed().any(is_requested);
         }
         if self.orders.is_empty() || self.has_external_clients || self.is_of_a_program(partition) {
             // Their requests are not in the trace.

@@ -41,7 +41,7 @@ pub(crate) struct Faults {
     stopping: SortedSet<NodeId>,
     has_lost_power: bool,
     /// When the brokers stopped taking rare paths.
-    pub(super) healed_at: Option<Time>,
+    pub(crate) healed_at: Option<Time>,
 }
 
 impl Faults {

@@ -23,6 +23,7 @@ use super::Simulation;
 use super::degraded::{self, Conditions};
 use super::drive::Workload;
 use super::{probes, setup};
+use crate::cluster::claims;
 use crate::cluster::{client_timeouts, convergence_max};
 use crate::faults::{intact_records, operator, restart_if_failed};
 use crate::nodes::{disk_use, leaks, stored_logs};
@@ -192,8 +193,8 @@ async fn abort_orphaned_transactions(simulation: &Simulation, workload: &Workloa
 }
 
 /// Does what an operator must do for a partition whose only in-sync replica lost its disk, if the controller
-/// cannot know that another replica is complete. Only with `flush.policy=os` is this recorded as an order, which
-/// can excuse a loss.
+/// cannot know that another replica is complete. Only with `flush.policy=os`, or if the claims allow an unclean
+/// election, is this recorded as an order, which can excuse a loss.
 async fn elect_where_disks_were_replaced(simulation: &Simulation, workload: &Workload) {
     let (partitions, context) = (simulation.monitor.partitions_awaiting_election(), workload.context.clone());
     if partitions.is_empty() {
@@ -202,7 +203,9 @@ async fn elect_where_disks_were_replaced(simulation: &Simulation, workload: &Wor
     let names: Vec<String> = partitions.iter().map(|(topic, index)| format!("{topic}/{index}")).collect();
     let text = format!("the operator requests an unclean election of {}", names.join(", "));
     simulation.world.note(What::Note { text });
-    if simulation.scenario.cluster.flush_policy == FlushPolicy::Os {
+    if simulation.scenario.cluster.flush_policy == FlushPolicy::Os
+        || claims::claims(&simulation.scenario).unclean_election
+    {
         for (topic, index) in partitions.clone() {
             workload.admin_log.requested(Order::Rescue { topic, partitions: vec![index] });
         }
