@@ -504,3 +504,8 @@ fn a_broker_is_stopped_while_it_opens_its_logs() {
 fn a_leader_whose_disk_hangs_hands_over_to_a_replica_that_was_wiped() {
     assert_passes(include_str!("found/hung-leader-hands-over-to-a-wiped-disk.toml"));
 }
+
+#[test]
+fn a_leader_commits_lost_records_that_an_undone_truncation_has_brought_back() {
+    assert_passes(include_str!("found/lost-records-return-with-an-undone-truncation.toml"));
+}
