@@ -509,3 +509,8 @@ fn a_leader_whose_disk_hangs_hands_over_to_a_replica_that_was_wiped() {
 fn a_leader_commits_lost_records_that_an_undone_truncation_has_brought_back() {
     assert_passes(include_str!("found/lost-records-return-with-an-undone-truncation.toml"));
 }
+
+#[test]
+fn an_undone_truncation_brings_an_open_transaction_back() {
+    assert_passes(include_str!("found/open-transaction-returns-with-an-undone-truncation.toml"));
+}

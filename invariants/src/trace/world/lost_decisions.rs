@@ -4,6 +4,8 @@
 use evidence::Excuse;
 use model::{LeaderEpoch, Offset, PartitionId, ProducerId, Time};
 
+use super::replica::Replica;
+use super::transactions::Summary;
 use super::{NodeId, World};
 
 impl World {
@@ -59,12 +61,18 @@ impl World {
             .is_some_and(|(excuse, id, at)| self.excuses_since(excuse, None, Some(id), Some(at)))
     }
 
+    /// None unless this replica leads. If the trace does not show all of its log, that of a follower stands in for it.
+    fn transactions_of_leader(&self, partition: PartitionId, replica: &Replica) -> Option<Summary> {
+        let epoch = replica.leading?;
+        let mut followers = self.replicas(partition).filter(|(_, one)| one.following == Some(epoch));
+        replica.transactions.summary().or_else(|| followers.find_map(|(_, one)| one.transactions.summary()))
+    }
+
     /// The partition and first offset of each transaction that has been open on a leader since before such a loss.
     pub(crate) fn orphaned_transactions(&self) -> Vec<(PartitionId, Offset)> {
         let mut orphans = Vec::new();
         for id in self.partitions() {
-            let leaders = self.replicas(id).filter(|(_, replica)| replica.leading.is_some());
-            for summary in leaders.filter_map(|(_, leader)| leader.transactions.summary()) {
+            for summary in self.replicas(id).filter_map(|(_, replica)| self.transactions_of_leader(id, replica)) {
                 let open = summary
                     .open
                     .iter()
@@ -77,9 +85,8 @@ impl World {
 
     /// True if the faults are over, and the open transaction of this producer is one of those.
     pub(crate) fn excuses_abort(&self, node: NodeId, partition: PartitionId, producer: ProducerId) -> bool {
-        let leader =
-            self.replica(partition, node).filter(|replica| replica.leading.is_some() && self.faults.are_over());
-        let since = leader.and_then(|leader| Some(leader.transactions.summary()?.open.get(&producer)?.1));
+        let replica = self.replica(partition, node).filter(|_| self.faults.are_over());
+        let since = replica.and_then(|one| Some(self.transactions_of_leader(partition, one)?.open.get(&producer)?.1));
         let loss = since.and_then(|since| self.loss_since(producer, since, Some(partition)));
         loss.is_some_and(|(excuse, _, at)| self.excuses_since(excuse, Some(node), Some(partition), Some(at)))
     }
