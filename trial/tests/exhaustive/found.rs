@@ -514,3 +514,13 @@ fn a_leader_commits_lost_records_that_an_undone_truncation_has_brought_back() {
 fn an_undone_truncation_brings_an_open_transaction_back() {
     assert_passes(include_str!("found/open-transaction-returns-with-an-undone-truncation.toml"));
 }
+
+#[test]
+fn a_retry_is_acknowledged_after_an_undone_truncation() {
+    assert_passes(include_str!("found/retry-of-a-batch-that-has-returned.toml"));
+}
+
+#[test]
+fn a_follower_copies_a_transaction_that_an_undone_truncation_has_brought_back() {
+    assert_passes(include_str!("found/transaction-is-copied-after-an-undone-truncation.toml"));
+}

@@ -276,7 +276,12 @@ impl World {
                 let copies =
                     self.replicas(partition).filter_map(|(_, one)| following.and(one.transactions.batch(offset)));
                 let at = copies.filter(|one| (one.producer, one.epoch) == (producer, epoch)).map(|one| one.at).min();
-                let written = Written { producer, epoch, offset, at: at.unwrap_or(entry.time), marker: None };
+                let times = &mut self.partition_mut(partition).transactional_batches;
+                if following.is_none() {
+                    times.insert((offset, producer, epoch), entry.time);
+                }
+                let at = at.or(times.get(&(offset, producer, epoch)).copied()).unwrap_or(entry.time);
+                let written = Written { producer, epoch, offset, at, marker: None };
                 self.replica_mut(partition, node).transactions.append(written);
             }
             Event::TransactionMarked { partition, producer, producer_epoch: epoch, is_commit, offset, .. } => {
@@ -367,8 +372,8 @@ impl World {
                     state.acknowledged.put(*batch);
                     add(&mut state.vouched, batch.base, batch.end);
                 }
-                // A retry of a batch that has since been deleted.
-                if end <= replica.start {
+                // A retry of a batch that has since been deleted, or that an undone truncation has brought back.
+                if end <= replica.start || replica.log.holding(base).is_none() {
                     add(&mut state.vouched, base, end);
                 }
             }

@@ -2,7 +2,7 @@
 
 use evidence::Excuse;
 use model::sorted::{SortedMap, SortedSet};
-use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Time};
+use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, ProducerId, Time};
 use rangemap::RangeSet;
 
 use super::super::shadow::{Batch, Shadow};
@@ -48,6 +48,9 @@ pub(crate) struct Partition {
     pub(crate) has_earlier_state: bool,
     /// Truncations, oldest first.
     pub(crate) cuts: Vec<Cut>,
+    /// When a leader last appended each transactional batch, by offset, producer and producer epoch. An undone
+    /// truncation can bring one back that no log in the trace has any more.
+    pub(super) transactional_batches: SortedMap<(Offset, ProducerId, i16), Time>,
     /// Checksums of compacted batches.
     pub(super) compacted: SortedSet<u32>,
     /// Offsets that compaction removed from some replica.
