@@ -117,7 +117,11 @@ impl<'a> Ledger<'a> {
                         .filter(|_| anomaly != Anomaly::IntPollSkip)
                 };
                 replaced().or_else(reused).or_else(reset).or_else(|| {
-                    sends.find_map(|(row, sent)| self.lost_transaction(row, sent)).filter(|(_, at)| *at <= during.end)
+                    // Unless its commit was confirmed, it may have been aborted until a later loss took the marker.
+                    sends.find_map(|(row, sent)| {
+                        self.lost_transaction(row, sent)
+                            .filter(|(_, at)| *at <= during.end || row.outcome != Outcome::Ok)
+                    })
                 })
             }
             // The end offset does not include what only the leader has.

@@ -524,3 +524,8 @@ fn a_retry_is_acknowledged_after_an_undone_truncation() {
 fn a_follower_copies_a_transaction_that_an_undone_truncation_has_brought_back() {
     assert_passes(include_str!("found/transaction-is-copied-after-an-undone-truncation.toml"));
 }
+
+#[test]
+fn a_consumer_skips_an_aborted_transaction_whose_marker_is_lost_later() {
+    assert_passes(include_str!("found/skipped-transaction-is-committed-after-a-loss.toml"));
+}
