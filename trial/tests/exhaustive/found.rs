@@ -529,3 +529,8 @@ fn a_follower_copies_a_transaction_that_an_undone_truncation_has_brought_back() 
 fn a_consumer_skips_an_aborted_transaction_whose_marker_is_lost_later() {
     assert_passes(include_str!("found/skipped-transaction-is-committed-after-a-loss.toml"));
 }
+
+#[test]
+fn an_unregistered_broker_writes_its_high_watermarks_when_it_stops() {
+    assert_passes(include_str!("found/unregistered-broker-stops-cleanly.toml"));
+}

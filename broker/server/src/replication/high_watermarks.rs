@@ -149,12 +149,18 @@ fn load_one<H: Host>(replicas: &ReplicaManager<H>, directory: usize) {
 /// Replaces the checkpoints that have changed.
 pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
     let (image, checkpoints) = (replicas.cluster.image(), &replicas.high_watermarks);
-    if !replicas.cluster.is_registered_in(&image) {
+    // Metadata without this process's registration may be outdated, so it removes no entry. The logs of a broker that
+    // an administrator has unregistered are still open.
+    let (is_registered, partitions) = (replicas.cluster.is_registered_in(&image), replicas.partitions());
+    if !is_registered && partitions.is_empty() {
         return;
     }
-    replicas.partitions().iter().for_each(|partition| checkpoints.update(partition));
+    partitions.iter().for_each(|partition| checkpoints.update(partition));
+    // The writes below may wait for a disk, and must not keep these logs open.
+    drop(partitions);
     let is_assigned = |id| {
-        image.partition(id).is_some_and(|state| state.replicas.contains(&replicas.config.node_id))
+        !is_registered
+            || image.partition(id).is_some_and(|state| state.replicas.contains(&replicas.config.node_id))
             || replicas.removed_logs.has(id)
     };
     for directory in replicas.directories.online() {
