@@ -534,3 +534,8 @@ fn a_consumer_skips_an_aborted_transaction_whose_marker_is_lost_later() {
 fn an_unregistered_broker_writes_its_high_watermarks_when_it_stops() {
     assert_passes(include_str!("found/unregistered-broker-stops-cleanly.toml"));
 }
+
+#[test]
+fn an_episode_with_too_many_states_is_given_up_at_once() {
+    assert_passes(include_str!("found/episode-with-too-many-states.toml"));
+}

@@ -198,7 +198,7 @@ impl Search {
         while !open.is_empty() {
             count += open.len();
             let mut next = Vec::new();
-            for state in Some(open).filter(|_| count <= STATES_MAX)? {
+            for state in open {
                 if state.responses.contains_key(&ticket) {
                     answered.push(state);
                     continue;
@@ -207,6 +207,10 @@ impl Search {
                 for (step, window) in state.steps.iter().filter(|(_, window)| window.from.max(state.clock) <= to) {
                     let now = Window { from: window.from.max(state.clock), to };
                     self.take(&state, *step, now, (episode, world), &mut next);
+                }
+                // Each new state is compared with all others, so a whole round past the limit can take minutes.
+                if STATES_MAX < count + next.len() {
+                    return None;
                 }
             }
             open = next;
