@@ -539,3 +539,8 @@ fn an_unregistered_broker_writes_its_high_watermarks_when_it_stops() {
 fn an_episode_with_too_many_states_is_given_up_at_once() {
     assert_passes(include_str!("found/episode-with-too-many-states.toml"));
 }
+
+#[test]
+fn disks_are_inspected_before_a_new_log_start_is_reported() {
+    assert_passes(include_str!("found/disks-are-inspected-during-a-deletion.toml"));
+}

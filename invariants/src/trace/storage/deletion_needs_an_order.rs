@@ -62,6 +62,23 @@ fn may_have_expired(partition: PartitionId, world: &World) -> bool {
 }
 
 impl DeletionNeedsAnOrder {
+    /// The offset below which a setting or a request may have deleted the records of this replica.
+    fn deletable_below(&self, partition: PartitionId, node: NodeId, world: &World) -> Offset {
+        let deletable = match may_have_expired(partition, world) {
+            true => world.replica(partition, node).map(|replica| replica.end),
+            false => self.deletable.get(&partition).copied(),
+        };
+        deletable.unwrap_or_default()
+    }
+
+    /// A running replica writes a new log start offset, and reports it only once that is synced.
+    fn unreported_start(&self, log: &FoundLog, world: &World) -> Option<Offset> {
+        let node = world.known_node(&log.node)?;
+        world.replica(log.partition, node).and_then(|replica| replica.leading.or(replica.following))?;
+        let (first, ..) = log.ranges.as_ref()?.first()?;
+        Some(self.deletable_below(log.partition, node, world).min(*first))
+    }
+
     fn inspected(&mut self, logs: &[FoundLog], world: &World) -> Result<(), String> {
         let partitions: SortedSet<PartitionId> = logs.iter().chain(&self.found).map(|log| log.partition).collect();
         for id in partitions {
@@ -77,7 +94,8 @@ impl DeletionNeedsAnOrder {
                 continue;
             }
             self.judged += 1;
-            let start = self.starts.get(&partition).copied().unwrap_or_default();
+            let moving = now.iter().filter_map(|log| self.unreported_start(log, world));
+            let start = moving.chain(self.starts.get(&partition).copied()).max().unwrap_or_default();
             // Another invariant checks the object store.
             let start = world.remote_log(partition).map_or(start, |remote| start.max(remote.end));
             let compacted = world.compacted_away(partition);
@@ -143,12 +161,9 @@ impl Invariant for DeletionNeedsAnOrder {
             }
             // A log that fails or crashes while it deletes records does not report its new start.
             What::Witnessed(Event::Recovered { partition, log_start, .. }) => {
-                let deletable = match may_have_expired(*partition, before) {
-                    true => before.replica(*partition, node).map(|replica| replica.end),
-                    false => self.deletable.get(partition).copied(),
-                };
+                let deletable = self.deletable_below(*partition, node, before);
                 let start = self.starts.entry(*partition).or_default();
-                *start = (*start).max(deletable.unwrap_or_default().min(*log_start));
+                *start = (*start).max(deletable.min(*log_start));
             }
             // A replica that lacks uploaded records continues after them. They may be deleted from the store later.
             What::Witnessed(Event::LogBegunAnew { partition, to }) => {
