@@ -544,3 +544,8 @@ fn an_episode_with_too_many_states_is_given_up_at_once() {
 fn disks_are_inspected_before_a_new_log_start_is_reported() {
     assert_passes(include_str!("found/disks-are-inspected-during-a-deletion.toml"));
 }
+
+#[test]
+fn a_deposed_coordinator_does_not_take_a_later_commit_for_a_retry() {
+    assert_passes(include_str!("found/deposed-coordinator-gets-a-later-commit.toml"));
+}

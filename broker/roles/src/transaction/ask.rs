@@ -76,6 +76,7 @@ impl Ask {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
+    /// After an EndTxn that keeps its epoch: the last transaction had already ended that way, and nothing was written.
     Done,
     /// The producer id and epoch to use from now on.
     Producer(ProducerId, i16),

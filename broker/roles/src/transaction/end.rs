@@ -51,7 +51,7 @@ impl Transactions {
                     state.rotate(spare.ok_or(Refusal::NeedsProducerId)?);
                     append(&writer.id, state, out);
                 }
-                return Ok(Answer::Producer(state.producer, state.epoch));
+                return Ok(if bumps_epoch { Answer::Producer(state.producer, state.epoch) } else { Answer::Done });
             }
             // A client that does not know whether anything was written aborts to be sure.
             (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, false) if bumps_epoch && !is_retry => {}

@@ -118,7 +118,7 @@ fn a_transaction_is_decided_before_its_markers_and_complete_after_all_of_them() 
     assert_eq!(world.to_write.len(), 1, "whoever comes next finishes it");
     world.write_markers();
     assert_eq!(world.status(), Status::CompleteCommit);
-    assert_eq!(world.end(&writer, true, false), Some(Ok(Answer::Producer(writer.producer, 0))), "the answer was lost");
+    assert_eq!(world.end(&writer, true, false), Some(Ok(Answer::Done)), "the answer was lost");
     assert_eq!(world.end(&writer, false, false), Some(Err(Refusal::InvalidState)));
 }
 

@@ -103,11 +103,19 @@ impl Role for Transactions {
     }
 
     /// A deposed coordinator lacks the producer's latest epoch and partitions.
-    fn needs_confirmation(_: &Ask) -> ResultFilter<Self> {
-        |result| match result {
-            Ok(Answer::Verified(has)) => has.contains(&false),
-            Err(Refusal::Fenced | Refusal::UnknownProducer | Refusal::InvalidState) => true,
-            _ => false,
+    fn needs_confirmation(request: &Ask) -> ResultFilter<Self> {
+        fn refuses_producer(result: Result<&Answer, &Refusal>) -> bool {
+            match result {
+                Ok(Answer::Verified(has)) => has.contains(&false),
+                Err(Refusal::Fenced | Refusal::UnknownProducer | Refusal::InvalidState) => true,
+                _ => false,
+            }
+        }
+        match request {
+            // In version 1 all transactions of a producer have one epoch. What looks like a retry to a deposed
+            // coordinator may be the commit of a later transaction, which its successor will abort.
+            Ask::End { .. } => |result| result == Ok(&Answer::Done) || refuses_producer(result),
+            _ => refuses_producer,
         }
     }
 
