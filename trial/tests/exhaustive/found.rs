@@ -549,3 +549,8 @@ fn disks_are_inspected_before_a_new_log_start_is_reported() {
 fn a_deposed_coordinator_does_not_take_a_later_commit_for_a_retry() {
     assert_passes(include_str!("found/deposed-coordinator-gets-a-later-commit.toml"));
 }
+
+#[test]
+fn a_rolled_back_broker_leads_while_the_only_complete_replica_is_frozen() {
+    assert_passes(include_str!("found/rolled-back-leader-beside-a-frozen-replica.toml"));
+}

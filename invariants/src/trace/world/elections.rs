@@ -65,6 +65,14 @@ impl World {
         {
             return Some(Excuse::RolledBackDisk);
         }
+        // Nor can a follower show it that records are missing while the disk of every complete one hangs or fails.
+        let mut complete = self.brokers.iter().filter(|(broker, _)| self.is_complete(partition, **broker)).peekable();
+        if replica.is_some_and(|log| log.silent_loss == Some(Excuse::RolledBackDisk))
+            && complete.peek().is_some()
+            && complete.all(|(_, other)| *other != node && self.faults.has_ailing_disk(*other))
+        {
+            return Some(Excuse::RolledBackDisk);
+        }
         // The last in-sync replica is elected with what a fault has left of its log.
         let is_damaged = self.troubled.contains_key(&(partition, node))
             || replica.is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
