@@ -554,3 +554,8 @@ fn a_deposed_coordinator_does_not_take_a_later_commit_for_a_retry() {
 fn a_rolled_back_broker_leads_while_the_only_complete_replica_is_frozen() {
     assert_passes(include_str!("found/rolled-back-leader-beside-a-frozen-replica.toml"));
 }
+
+#[test]
+fn a_damaged_batch_length_reaches_into_a_batch_that_is_not_synced_yet() {
+    assert_passes(include_str!("found/damaged-length-reaches-into-a-new-batch.toml"));
+}

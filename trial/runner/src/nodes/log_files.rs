@@ -32,6 +32,15 @@ impl SegmentFile {
             .is_none_or(|(position, header)| self.file.read(position, &mut bytes) == bytes.len() && bytes == header)
     }
 
+    /// True if `position` is in the last batch that was read, and that has a wrong checksum. A fault may have changed
+    /// its length, so that it seems to include later batches.
+    pub(super) fn is_in_damaged_batch(&self, position: u64) -> bool {
+        self.last.filter(|(start, _)| *start < position).is_some_and(|(start, _)| {
+            let mut bytes = vec![0; (self.read.bytes - start) as usize];
+            self.file.read(start, &mut bytes) == bytes.len() && BatchHeader::verify(&bytes).is_err()
+        })
+    }
+
     /// The whole batches below `end` that the page cache has.
     pub(super) fn below(&mut self, end: Offset) -> Segments {
         let (length, mut bytes) = (self.file.length(), [0; BATCH_HEADER_LENGTH]);

@@ -150,7 +150,9 @@ impl Log {
                 })
             };
             let but = |why| Err(format!("counts the records below {end} as durable, but {why}"));
-            if let Some(position) = segment.first_unsynced(length, in_journal) {
+            if let Some(position) = segment.first_unsynced(length, in_journal)
+                && !segment.batches.is_in_damaged_batch(position)
+            {
                 let path = &segment.path;
                 return but(format!("byte {position} of {path} is neither synced nor recoverable from the journal"));
             }
