@@ -559,3 +559,8 @@ fn a_rolled_back_broker_leads_while_the_only_complete_replica_is_frozen() {
 fn a_damaged_batch_length_reaches_into_a_batch_that_is_not_synced_yet() {
     assert_passes(include_str!("found/damaged-length-reaches-into-a-new-batch.toml"));
 }
+
+#[test]
+fn the_copy_of_a_damaged_snapshot_is_damaged_again() {
+    assert_passes(include_str!("found/copy-of-a-damaged-snapshot-is-damaged-again.toml"));
+}

@@ -137,7 +137,9 @@ impl Invariant for DisksHoldWhatLogsSay {
                 self.damaged_checkpoints.extend(renamed("-checkpoint").map(|file| (node, file)));
                 let copied = renamed(".snapshot").or_else(|| renamed(".index"));
                 if let Some((log_directory, path)) = copied.as_ref().and_then(|file| file.split_once('/')) {
-                    self.damaged_in.insert((node, path.into()), Some(log_directory.into()));
+                    // If this is a copy, a repair of this damage leaves that of the original in it.
+                    let first = self.damaged_in.entry((node, path.into())).or_insert(Some(log_directory.into()));
+                    first.take_if(|first| first != log_directory);
                 }
             }
             What::Note { .. } if let Some(Annotation::LogDirMoveEnded { topic }) = &before.annotation => {
