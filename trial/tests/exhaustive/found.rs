@@ -564,3 +564,8 @@ fn a_damaged_batch_length_reaches_into_a_batch_that_is_not_synced_yet() {
 fn the_copy_of_a_damaged_snapshot_is_damaged_again() {
     assert_passes(include_str!("found/copy-of-a-damaged-snapshot-is-damaged-again.toml"));
 }
+
+#[test]
+fn a_handover_brings_back_lost_records_of_an_imported_log() {
+    assert_passes(include_str!("found/imported-records-return-with-a-handover.toml"));
+}

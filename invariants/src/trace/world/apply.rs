@@ -216,11 +216,8 @@ impl World {
                 replica.in_sync_at_most = at_most.iter().copied().collect();
             }
             Event::BecameLeader { partition, epoch, log_end, high_watermark } => {
-                let uncut_from = self.replica(partition, node).and_then(|replica| replica.uncut_from);
                 self.became_leader(node, partition, epoch, log_end);
-                if self.brings_back(partition, node, high_watermark)
-                    || self.has_untraced_lost_records(partition, node, uncut_from, high_watermark)
-                {
+                if self.brings_back(partition, node, high_watermark) {
                     self.advanced(entry, node, partition, epoch, high_watermark);
                 }
                 // It may have started from its checkpoint.
@@ -564,27 +561,12 @@ impl World {
         };
         let has_deleted_them = from < replica.start
             && self.losses(partition).any(|loss| loss.offsets.start <= from && replica.start <= loss.offsets.end);
+        // The trace lacks the batches of an imported log, and those that an undone truncation has brought back.
+        let are_untraced = end <= replica.end
+            && self.losses(partition).any(|loss| loss.offsets.start <= from && end <= loss.offsets.end);
         from < end
-            && (has_deleted_them
-                || replica.log.holding(from).is_some()
-                || self.has_untraced_lost_records(partition, node, replica.uncut_from, end))
+            && (has_deleted_them || replica.log.holding(from).is_some() || are_untraced)
             && replica.log.overlapping(from, end).all(was_committed)
-    }
-
-    /// The same if a power loss has undone the truncation that followed the loss. The trace does not show which batches
-    /// have come back, from `uncut_from` on.
-    fn has_untraced_lost_records(
-        &self,
-        partition: PartitionId,
-        node: NodeId,
-        uncut_from: Option<Offset>,
-        end: Offset,
-    ) -> bool {
-        let from = self.high_watermark(partition);
-        from < end
-            && uncut_from.is_some_and(|uncut_from| uncut_from <= from)
-            && self.replica(partition, node).is_some_and(|replica| replica.log.holding(from).is_none())
-            && self.losses(partition).any(|loss| loss.offsets.start <= from && end <= loss.offsets.end)
     }
 
     fn recovered(&mut self, entry: &Entry, node: NodeId, partition: PartitionId, log_end: Offset) {
