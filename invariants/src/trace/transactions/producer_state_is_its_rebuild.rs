@@ -34,7 +34,7 @@ pub(crate) struct ProducerStateIsItsRebuild {
     acknowledged: SortedMap<(PartitionId, ProducerId, i16), Acknowledged>,
     /// The furthest that a reset has taken a replica. It knows no producer that wrote only below that.
     skipped: SortedMap<PartitionId, Offset>,
-    /// When a producer repeated an acknowledged sequence at a replica that had forgotten it, which then accepts any.
+    /// When a producer repeated a sequence at a replica that had forgotten it, which then accepts any.
     restarted: SortedMap<(PartitionId, ProducerId, i16), Time>,
     questions: SortedMap<(PartitionId, NodeId, u64), Question>,
     /// The logs on each node's disk when the operator last saved it.
@@ -87,6 +87,8 @@ struct Log {
     has_forgotten: bool,
     /// When each producer last expired, and where the log ended then.
     expired: SortedMap<ProducerId, (Time, Offset)>,
+    /// The last sequence that it had of each producer and epoch then, and the base offset of that batch.
+    last_before_expiry: SortedMap<(ProducerId, i16), (i32, Offset)>,
     /// Part of the log predates the trace, a power loss may have undone a truncation, or an untraced replay may have
     /// restored an expired producer.
     is_in_doubt: bool,
@@ -154,6 +156,10 @@ impl Log {
 
     fn forgets(&mut self, producer: ProducerId, at: Time, end: Offset) {
         self.expired.insert(producer, (at, end));
+        self.last_before_expiry.extend(self.batches.iter().rev().find_map(|(written, base, _)| match written {
+            Written::Batch(last) if last.id == producer => Some(((producer, last.epoch), (last.last_sequence, *base))),
+            _ => None,
+        }));
         self.batches.retain(|(written, _, _)| written.producer() != producer);
         self.epochs.remove(&producer);
         self.epochs_below.remove(&producer);
@@ -260,14 +266,16 @@ impl Invariant for ProducerStateIsItsRebuild {
             } => {
                 // Sequence validation ignores timestamps.
                 let stamp = ProducerStamp { id, epoch, first_sequence, last_sequence, timestamp: Timestamp::default() };
-                if let Some(&(last, earlier)) = self.acknowledged.get(&(partition, id, epoch))
-                    && earlier < base
-                    && !comes_before(last, first_sequence)
-                {
-                    let expired = self.log(partition, node).expired.get(&id).map(|(_, end)| *end);
-                    if Some(earlier) < expired.max(self.skipped.get(&partition).copied()) {
-                        self.restarted.entry((partition, id, epoch)).or_insert(entry.time);
-                    }
+                let log = self.log(partition, node);
+                let expired = log.expired.get(&id).map(|(_, end)| *end);
+                // A batch that was in doubt when its producer expired may still be acknowledged by the next leader.
+                let written = log.last_before_expiry.get(&(id, epoch)).copied();
+                let forgotten_below = expired.max(self.skipped.get(&partition).copied());
+                let is_repeated = |(last, earlier): Acknowledged| {
+                    earlier < base && !comes_before(last, first_sequence) && Some(earlier) < forgotten_below
+                };
+                if self.acknowledged.get(&(partition, id, epoch)).copied().into_iter().chain(written).any(is_repeated) {
+                    self.restarted.entry((partition, id, epoch)).or_insert(entry.time);
                 }
                 self.log(partition, node).push(Written::Batch(stamp), base, end);
             }
