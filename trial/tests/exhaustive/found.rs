@@ -569,3 +569,8 @@ fn the_copy_of_a_damaged_snapshot_is_damaged_again() {
 fn a_handover_brings_back_lost_records_of_an_imported_log() {
     assert_passes(include_str!("found/imported-records-return-with-a-handover.toml"));
 }
+
+#[test]
+fn a_batch_in_doubt_is_repeated_at_a_leader_that_has_expired_its_producer() {
+    assert_passes(include_str!("found/batch-in-doubt-is-repeated-after-an-expiry.toml"));
+}

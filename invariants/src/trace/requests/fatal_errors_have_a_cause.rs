@@ -8,6 +8,7 @@
 //!                                          an EndTxn of its own came late, with transaction version 1
 //!   an idempotent producer is unknown      a replica has lost the start of its log
 //!   both, or a gap in sequence numbers     none; excused if a partition that the client uses has lost data before
+//!   a gap in sequence numbers              also excused if a replica had expired the producer
 //!   a client is excluded                   the configuration, or another member; not examined
 //!   an error that it does not expect       none
 //! ```
@@ -37,7 +38,12 @@ pub(crate) struct FatalErrorsHaveACause {
     written: SortedSet<(NodeId, PartitionId)>,
     /// Partitions of which a replica may have lost its producer state.
     reset: SortedSet<PartitionId>,
-
+    /// When a replica first expired each producer.
+    expired: SortedMap<(PartitionId, ProducerId), Time>,
+    /// When a leader last found a gap in the sequence of such a producer, and when that had expired. A replica accepts
+    /// an old batch of an expired producer again, and then expects the one after it. `producer state matches the log`
+    /// judges the gap.
+    gaps_after_expiry: SortedMap<PartitionId, (Time, Time)>,
     /// When each client first had a sequence error after each loss.
     noticed: SortedMap<(NodeId, (Time, PartitionId)), Time>,
     restored_at: Option<Time>,
@@ -75,7 +81,12 @@ impl FatalErrorsHaveACause {
             FatalError::OutOfSequence | FatalError::UnknownProducer => self.writes(client, *id, world),
             FatalError::Excluded | FatalError::Unexpected => false,
         };
-        world.partitions().filter(is_used).any(has_lost_data)
+        let has_expired = |id: PartitionId| {
+            let gap = self.gaps_after_expiry.get(&id).filter(|(at, _)| world.now.since(*at) <= IN_FLIGHT_MAX);
+            kind == FatalError::OutOfSequence
+                && world.excuses_since(Excuse::ExpiredProducer, Some(client), Some(id), gap.map(|(_, since)| *since))
+        };
+        world.partitions().filter(is_used).any(|id| has_lost_data(id) || has_expired(id))
     }
 
     /// Charges an error to the oldest loss that can still explain it.
@@ -149,6 +160,13 @@ impl Invariant for FatalErrorsHaveACause {
             Event::LogBegunAnew { partition, .. }
             | Event::LogStartAdvanced { partition, reason: LogStartReason::BehindLeader, .. }
             | Event::Recovered { partition, log_start: Offset(1..), .. } => _ = self.reset.insert(partition),
+            Event::ProducerForgotten { partition, producer } => {
+                self.expired.entry((partition, producer)).or_insert(entry.time);
+            }
+            Event::SequenceQuestioned { partition, producer, expected: 1.., .. } => {
+                let since = self.expired.get(&(partition, producer));
+                self.gaps_after_expiry.extend(since.map(|since| (partition, (entry.time, *since))));
+            }
             // Clients that did not fail count too.
             Event::TransactionDecided { .. } => self.judged += 1,
             Event::ClientFailed { ref request, ref error, kind } => {
