@@ -84,6 +84,7 @@ excuses! {
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
         RolledBackDisk = "rolled-back-disk",
             covers: "one replica, until it has caught up, or a record was committed after its first election; \
+                     the records that it lacks, if every complete replica has a disk fault when it is elected; \
                      offsets and fatal errors of its clients";
         /// A node stops to protect its data from a mistake of the operator.
         OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
@@ -185,7 +186,8 @@ excuses! {
         /// deleted, at a replica that had reset its log since. Or a leader expired a producer, and then got a marker
         /// for it.
         ExpiredProducer = "expired-producer",
-            covers: "one more copy of that record for each retry; after the marker, that the leader expects sequence 0";
+            covers: "one more copy of that record for each retry, and the sequence error of its next batch; \
+                     after the marker, that the leader expects sequence 0";
         /// `trial serve` keeps no traffic after it has resumed from its disks, without a trace, or past its limits.
         UnrecordedTraffic = "unrecorded-traffic",
             covers: "the client history of a topic that an external client writes to in such a session";
