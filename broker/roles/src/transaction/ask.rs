@@ -76,7 +76,7 @@ impl Ask {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// After an EndTxn that keeps its epoch: the last transaction had already ended that way, and nothing was written.
+    /// The partitions are in the transaction, or an EndTxn of version 1 has repeated the last decision.
     Done,
     /// The producer id and epoch to use from now on.
     Producer(ProducerId, i16),
