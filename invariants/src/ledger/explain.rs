@@ -87,7 +87,7 @@ impl<'a> Ledger<'a> {
                 // after it again in a new epoch.
                 let renumbered = || {
                     let first = offsets.first().filter(|_| anomaly == Anomaly::Duplicate && offsets.len() == 2)?;
-                    self.destroyed_attempt(sent.record, *first)
+                    self.destroyed_attempt(sent.record, *first).filter(|(_, at)| self.follows_lost(row, sent, *at))
                 };
                 match self.client(row) {
                     client if client.is_declared && !has_retried => None,
@@ -227,6 +227,19 @@ impl<'a> Ledger<'a> {
                 sending.contains(at) && offsets.iter().any(|destroyed| destroyed.start < offset)
             })?;
         Some((Excuse::DestroyedRecords, *at))
+    }
+
+    /// True if the fault at this time may have destroyed an earlier record of the same producer in this partition.
+    fn follows_lost(&self, row: &Row, sent: Sent, at: Time) -> bool {
+        let key = self.table.records.key(sent.record);
+        // A pipelined producer is one process for each record in flight.
+        let own = self.table.rows().iter().filter(|one| self.client(one).name == self.client(row).name);
+        let sends = own.flat_map(|one| self.table.sends(one).iter().map(move |earlier| (one, earlier)));
+        sends.take_while(|(_, earlier)| earlier.record != sent.record).any(|(one, earlier)| {
+            let is_destroyed = |offset| self.destroyed_at(key, offset, Some(earlier.record)).is_some();
+            self.table.records.key(earlier.record) == key
+                && (period(one).contains(&at) || earlier.offset().is_none_or(is_destroyed))
+        })
     }
 
     /// The loss of a transaction's marker or of its decision, either of which can reverse its outcome.
