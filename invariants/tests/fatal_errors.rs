@@ -2,7 +2,7 @@
 
 use evidence::History;
 use invariants::Outcome;
-use model::{Event, FatalError, FenceReason, ProducerId};
+use model::{Event, FatalError, FenceReason, LeaderEpoch, Offset, ProducerId};
 
 use crate::trace_builder::{TraceBuilder, outcome};
 
@@ -43,6 +43,35 @@ fn damage_excuses_only_later_errors_of_the_clients_of_that_partition() {
     assert_eq!(judged(fails(damage(writes()), FatalError::OutOfSequence)), Outcome::Allowed);
     assert_eq!(judged(damage(fails(writes(), FatalError::OutOfSequence))), Outcome::Broken);
     assert_eq!(judged(fails(damage(TraceBuilder::begin()), FatalError::OutOfSequence)), Outcome::Broken);
+}
+
+#[test]
+fn an_expired_producer_excuses_only_the_sequence_error_of_its_own_client() {
+    let (partition, producer, producer_epoch) = (crate::trace_builder::P, ProducerId(7), 0);
+    let (base, end) = (Offset(0), Offset(1));
+    let gap_of = |owner| {
+        let (first_sequence, last_sequence) = (0, 0);
+        TraceBuilder::begin()
+            .says(2, Event::BatchSent { partition, crc: 1 })
+            .says(owner, Event::BatchSent { partition, crc: 2 })
+            .says(1, Event::Appended { partition, epoch: LeaderEpoch(0), base, end, crc: 2 })
+            .says(
+                1,
+                Event::ProducerAppended {
+                    partition,
+                    producer,
+                    producer_epoch,
+                    first_sequence,
+                    last_sequence,
+                    base,
+                    end,
+                },
+            )
+            .says(1, Event::ProducerForgotten { partition, producer })
+            .says(1, Event::SequenceQuestioned { partition, producer, producer_epoch, expected: 1, question: 0 })
+    };
+    assert_eq!(judged(fails(gap_of(2), FatalError::OutOfSequence)), Outcome::Allowed);
+    assert_eq!(judged(fails(gap_of(3), FatalError::OutOfSequence)), Outcome::Broken);
 }
 
 #[test]

@@ -34,8 +34,12 @@ pub(crate) struct FatalErrorsHaveACause {
     replaced: SortedMap<ProducerId, i16>,
     /// The same for timeouts.
     timed_out: SortedMap<ProducerId, i16>,
-    /// The partitions that each client has sent batches to.
-    written: SortedSet<(NodeId, PartitionId)>,
+    /// The checksum of the last batch that each client has sent to each partition.
+    written: SortedMap<(PartitionId, NodeId), u32>,
+    /// The client whose batch was just appended, if that was its last one.
+    appended_for: Option<NodeId>,
+    /// The client that uses each producer id.
+    owners: SortedMap<ProducerId, NodeId>,
     /// Partitions of which a replica may have lost its producer state.
     reset: SortedSet<PartitionId>,
     /// When a replica first expired each producer.
@@ -43,7 +47,7 @@ pub(crate) struct FatalErrorsHaveACause {
     /// When a leader last found a gap in the sequence of such a producer, and when that had expired. A replica accepts
     /// an old batch of an expired producer again, and then expects the one after it. `producer state matches the log`
     /// judges the gap.
-    gaps_after_expiry: SortedMap<PartitionId, (Time, Time)>,
+    gaps_after_expiry: SortedMap<(PartitionId, ProducerId), (Time, Time)>,
     /// When each client first had a sequence error after each loss.
     noticed: SortedMap<(NodeId, (Time, PartitionId)), Time>,
     restored_at: Option<Time>,
@@ -54,7 +58,7 @@ pub(crate) struct FatalErrorsHaveACause {
 impl FatalErrorsHaveACause {
     /// A batch that names its topic may reach a new topic of that name.
     fn writes(&self, client: NodeId, partition: PartitionId, world: &World) -> bool {
-        world.namesakes(partition).chain([partition]).any(|id| self.written.contains(&(client, id)))
+        world.namesakes(partition).chain([partition]).any(|id| self.written.contains_key(&(id, client)))
     }
 
     /// True if state that this error depends on may have been lost.
@@ -82,9 +86,12 @@ impl FatalErrorsHaveACause {
             FatalError::Excluded | FatalError::Unexpected => false,
         };
         let has_expired = |id: PartitionId| {
-            let gap = self.gaps_after_expiry.get(&id).filter(|(at, _)| world.now.since(*at) <= IN_FLIGHT_MAX);
+            let since = self.gaps_after_expiry.iter().find_map(|(&(partition, producer), &(at, since))| {
+                let is_own = self.owners.get(&producer).is_none_or(|owner| *owner == client);
+                (partition == id && is_own && world.now.since(at) <= IN_FLIGHT_MAX).then_some(since)
+            });
             kind == FatalError::OutOfSequence
-                && world.excuses_since(Excuse::ExpiredProducer, Some(client), Some(id), gap.map(|(_, since)| *since))
+                && world.excuses_since(Excuse::ExpiredProducer, Some(client), Some(id), since)
         };
         world.partitions().filter(is_used).any(|id| has_lost_data(id) || has_expired(id))
     }
@@ -133,7 +140,7 @@ impl Invariant for FatalErrorsHaveACause {
     }
 
     fn frequent(&self) -> &'static [Frequent] {
-        &[Frequent::BatchSent]
+        &[Frequent::BatchSent, Frequent::Appended, Frequent::ProducerAppended]
     }
 
     fn is_rolled_back_by_restore(&self) -> bool {
@@ -156,7 +163,14 @@ impl Invariant for FatalErrorsHaveACause {
                 let last = ended.entry(producer).or_insert(producer_epoch);
                 *last = producer_epoch.max(*last);
             }
-            Event::BatchSent { partition, .. } => _ = self.written.insert((node, partition)),
+            Event::BatchSent { partition, crc } => _ = self.written.insert((partition, node), crc),
+            Event::Appended { partition, crc, .. } => {
+                let sender = self.written.iter().find(|((id, _), last)| *id == partition && **last == crc);
+                self.appended_for = sender.map(|((_, client), _)| *client);
+            }
+            Event::ProducerAppended { producer, .. } => {
+                self.owners.extend(self.appended_for.take().map(|client| (producer, client)));
+            }
             Event::LogBegunAnew { partition, .. }
             | Event::LogStartAdvanced { partition, reason: LogStartReason::BehindLeader, .. }
             | Event::Recovered { partition, log_start: Offset(1..), .. } => _ = self.reset.insert(partition),
@@ -165,7 +179,7 @@ impl Invariant for FatalErrorsHaveACause {
             }
             Event::SequenceQuestioned { partition, producer, expected: 1.., .. } => {
                 let since = self.expired.get(&(partition, producer));
-                self.gaps_after_expiry.extend(since.map(|since| (partition, (entry.time, *since))));
+                self.gaps_after_expiry.extend(since.map(|since| ((partition, producer), (entry.time, *since))));
             }
             // Clients that did not fail count too.
             Event::TransactionDecided { .. } => self.judged += 1,
