@@ -28,7 +28,7 @@ impl<D: Disk> Log<D> {
         let Some(first) = self.first_with_records(from, below)? else {
             model::reached!("a consumer was given the last of many empty batches");
             let last = below.min(self.end()).plus(-1);
-            return Ok(self.read(last, below, 1)?.into());
+            return Ok(ending_by(self.read(last, below, 1)?, below).into());
         };
         let from = first.max(from);
         // A file range would include the empty batches.
@@ -95,6 +95,16 @@ impl<D: Disk> Log<D> {
             }
         }
         Ok(None)
+    }
+}
+
+/// After a crash the high watermark may lie within a placeholder. The consumer's position must not pass it.
+fn ending_by(batch: Bytes, below: Offset) -> Bytes {
+    match BatchHeader::parse(&batch) {
+        Ok(header) if header.is_placeholder() && below < header.end_offset() => {
+            Placeholder { end: below, ..Placeholder::of(&header) }.encode().into()
+        }
+        _ => batch,
     }
 }
 

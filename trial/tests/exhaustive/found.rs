@@ -574,3 +574,8 @@ fn a_handover_brings_back_lost_records_of_an_imported_log() {
 fn a_batch_in_doubt_is_repeated_at_a_leader_that_has_expired_its_producer() {
     assert_passes(include_str!("found/batch-in-doubt-is-repeated-after-an-expiry.toml"));
 }
+
+#[test]
+fn a_consumer_does_not_pass_a_high_watermark_within_a_placeholder() {
+    assert_passes(include_str!("found/high-watermark-within-a-placeholder.toml"));
+}

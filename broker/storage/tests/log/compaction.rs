@@ -432,10 +432,12 @@ fn a_read_skips_segments_that_compaction_emptied() {
         let (first, record) = decode(&consumed(log, Offset::ZERO, 1)).remove(0);
         assert_eq!((record.key, offsets_of(log, 9)[0]), (Some(9), first));
         // Up to there nothing is left, and a reader that may go no further learns that it has come to the end.
-        let last = log.read_records(Offset::ZERO, Offset(first), 1 << 20).unwrap();
-        let Records::InMemory(last) = last else { panic!("it is in memory") };
-        let ends: Vec<_> = batches(&last).map(|batch| batch.unwrap().0.end_offset()).collect();
-        assert_eq!(ends, [Offset(first)]);
+        for high_watermark in (1..=first).map(Offset) {
+            let last = log.read_records(Offset::ZERO, high_watermark, 1 << 20).unwrap();
+            let Records::InMemory(last) = last else { panic!("it is in memory") };
+            let ends: Vec<_> = batches(&last).map(|batch| batch.unwrap().0.end_offset()).collect();
+            assert_eq!(ends, [high_watermark]);
+        }
     }
 }
 
