@@ -579,3 +579,8 @@ fn a_batch_in_doubt_is_repeated_at_a_leader_that_has_expired_its_producer() {
 fn a_consumer_does_not_pass_a_high_watermark_within_a_placeholder() {
     assert_passes(include_str!("found/high-watermark-within-a-placeholder.toml"));
 }
+
+#[test]
+fn a_slow_consumer_reads_from_a_follower_that_closes_idle_connections() {
+    assert_passes(include_str!("found/slow-consumer-of-a-follower-with-idle-connections.toml"));
+}

@@ -143,6 +143,7 @@ impl<H: Host> Consumer<H> {
             self.finish(completed);
         }
         let began = self.host.now();
+        self.drop_closed();
         let mut lost = self.wanted();
         lost.retain(|endpoint, _| !self.links.contains_key(endpoint));
         if lost.is_empty() && !self.refresh_needed && !self.is_owed_response(began) {
@@ -188,6 +189,7 @@ impl<H: Host> Consumer<H> {
 
     /// Sends a fetch to each broker that has none in flight, or starts connecting to it.
     async fn send_fetches(&mut self) {
+        self.drop_closed();
         for (endpoint, wanted) in self.wanted() {
             // Taken out, so that a poll which is cancelled half way leaves no broken connection.
             let Some(mut link) = self.links.remove(&endpoint) else {
@@ -399,6 +401,12 @@ impl<H: Host> Consumer<H> {
         if !records.is_empty() {
             self.found.push(Ok(Polled { partition, records, high_watermark: Offset(data.high_watermark) }));
         }
+    }
+
+    /// Drops the connections that a broker has closed as idle. A fetch on one would fail, and send its partitions back
+    /// to their leaders, so a slow consumer might never read from its preferred replica.
+    fn drop_closed(&mut self) {
+        self.links.retain(|_, link| link.fetch.is_some() || link.node.channel.is_open());
     }
 
     /// Closes connections whose fetch has timed out.
