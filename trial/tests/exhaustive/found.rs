@@ -584,3 +584,8 @@ fn a_consumer_does_not_pass_a_high_watermark_within_a_placeholder() {
 fn a_slow_consumer_reads_from_a_follower_that_closes_idle_connections() {
     assert_passes(include_str!("found/slow-consumer-of-a-follower-with-idle-connections.toml"));
 }
+
+#[test]
+fn a_repair_of_a_bad_sector_is_not_durable_before_the_log_opens() {
+    assert_passes(include_str!("found/bad-sector-is-repaired-before-the-log-opens.toml"));
+}

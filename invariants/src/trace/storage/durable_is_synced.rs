@@ -21,6 +21,17 @@ pub(crate) struct DurableIsSynced {
     judged: u64,
 }
 
+impl DurableIsSynced {
+    /// A journal entry cannot be replayed into a bad sector, so the log does not open. While a repair writes those
+    /// bytes again, the broker counts nothing as durable. The log is checked again when it opens.
+    fn is_excused(&self, node: NodeId, partition: PartitionId, world: &World) -> bool {
+        let is_closed = world.replica(partition, node).is_some_and(|replica| !replica.is_open);
+        self.damaged.contains_key(&(node, partition))
+            && (world.excuses(Excuse::DamagedLog, node, partition)
+                || is_closed && world.excuses(Excuse::DiskFault, node, partition))
+    }
+}
+
 impl Invariant for DurableIsSynced {
     fn name(&self) -> &'static str {
         "what counts as durable is synced"
@@ -46,7 +57,7 @@ impl Invariant for DurableIsSynced {
             self.damaged.retain(|(of, _), at| (*of, *at) != (node, entry.time));
         } else if self.first.is_none()
             && let Some(&Audit::NotDurable { partition, ref reason }) = before.audit()
-            && !(self.damaged.contains_key(&(node, partition)) && before.excuses(Excuse::DamagedLog, node, partition))
+            && !self.is_excused(node, partition, before)
         {
             let (words, name, at) = (before.words(partition), before.name(node), entry.time.0 as f64 / 1e9);
             self.first = Some((format!("{words}: at {at:.3} s {name} {reason}"), Clue::Event(entry.index)));

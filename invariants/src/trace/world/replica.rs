@@ -54,7 +54,7 @@ pub(crate) struct Replica {
     /// The replicas that it waits for as leader: all that may be in sync.
     pub(crate) in_sync_at_most: SortedSet<BrokerId>,
     /// The current process has opened the log.
-    pub(super) is_open: bool,
+    pub(crate) is_open: bool,
     /// The log has not been opened since a power loss.
     pub(crate) lost_power: bool,
     /// What removed records in a way that looks like a crash, if it has neither led nor rejoined the in-sync set since.
