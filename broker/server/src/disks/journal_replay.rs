@@ -74,13 +74,15 @@ async fn save_orphans<D: Disk>(
         end = end.max(position + bytes.len() as u64);
     }
     let Ok(first) = BatchHeader::parse(&batches) else { return Ok(()) };
-    model::reached!("a start set aside journal entries that had no marker");
-    let reason = format!(
-        "the journal has batches of {name} from offset {} on that its log lacks. They may have been acknowledged and \
-         are lost if its empty *.journal files were removed, as by a copy without empty files. If the topic was \
-         created again or the log was truncated just before the crash, they are outdated",
-        first.base_offset
-    );
+    let cause = if journal::is_used_by(disk, &format!("{directory}/{name}"))? {
+        "A bad sector keeps them from being written. They are needed only if no other replica has them"
+    } else {
+        model::reached!("a start set aside journal entries that had no marker");
+        "They may have been acknowledged and are lost if its empty *.journal files were removed, as by a copy without \
+         empty files. If the topic was created again or the log was truncated just before the crash, they are outdated"
+    };
+    let offset = first.base_offset;
+    let reason = format!("the journal has batches of {name} from offset {offset} on that its log lacks. {cause}");
     tracing::warn!(directory, "{reason}. Setting them aside: `broker set-aside replay` writes them to a topic");
     let target = set_aside::create(disk, directory, name, topic, &reason).await?;
     let file = disk.create(&format!("{target}/{:020}.log", first.base_offset.0))?;

@@ -5,13 +5,14 @@
 //! the journal: [`replay`] writes the bytes to the segment files again, and recovery then proceeds as without it.
 //!
 //! ```text
-//! format    the two files, their frames and entries
-//! marker    the file beside a segment that says which entries belong to it
-//! writer    writes frames, and alternates between the two files
-//! scan      reads the entries, and tells a torn frame from damage
-//! lengths   shows that a file was removed or shortened
-//! replay    applies them at a start
-//! view      shows the result of a replay without changing anything
+//! format       the two files, their frames and entries
+//! marker       the file beside a segment that says which entries belong to it
+//! writer       writes frames, and alternates between the two files
+//! scan         reads the entries, and tells a torn frame from damage
+//! lengths      shows that a file was removed or shortened
+//! replay       applies the entries at a start
+//! bad_sectors  applies those that meet a bad sector of their segment
+//! view         shows the result of a replay without changing anything
 //! ```
 //!
 //! Entries need no order and are never cancelled. A position of a segment file is written only once, so an entry can
@@ -20,6 +21,7 @@
 //! Fault model: that of the crate. One frame is written at a time, so a power loss can tear only the last one. An
 //! invalid frame before a valid one is damage.
 
+mod bad_sectors;
 mod format;
 mod lengths;
 mod marker;

@@ -5,6 +5,7 @@ use host::{Disk, File};
 use model::sorted::SortedMap;
 use model::{Bug, Planted};
 
+use super::bad_sectors::{self, Entries};
 use super::format::Entry;
 use super::scan::{Flaws, Marked, open, scan};
 use super::{SYNCS_AT_ONCE, failed};
@@ -32,11 +33,16 @@ struct Replay<'a, D: Disk> {
     /// By marker id, for the markers that are gone: the file that such entries might continue.
     unmarked: SortedMap<u64, Option<D::File>>,
     orphans: Orphans,
+    /// The entries that met a bad sector, with the keys of `orphans`.
+    refused: SortedMap<(String, u64), Entries>,
 }
 
-/// Batches that continue the last segment of a log which has no marker at all. Either the markers were lost, and these
-/// are acknowledged records, or the log was replaced shortly before the crash. By the path of the segment relative to
-/// the log directory, the marker id, and the position.
+/// Batches that only the journal has, by the path of the segment relative to the log directory, the marker id, and the
+/// position.
+///
+/// If their log [has a marker](super::is_used_by), a bad sector kept them from being written. Otherwise they continue
+/// its last segment: either the markers were lost, and these are acknowledged records, or the log was replaced shortly
+/// before the crash.
 pub type Orphans = SortedMap<(String, u64), SortedMap<u64, Vec<u8>>>;
 
 /// A segment that has entries.
@@ -66,8 +72,8 @@ pub async fn replay_with_orphans<D: Disk>(
     log_directory: &str,
     planted: Planted,
 ) -> Result<(Replayed, Orphans), StorageError> {
-    let (segments, replayed, unmarked, orphans) = Default::default();
-    let mut replay = Replay { disk, log_directory, planted, segments, replayed, unmarked, orphans };
+    let (segments, replayed, unmarked, orphans, refused) = Default::default();
+    let mut replay = Replay { disk, log_directory, planted, segments, replayed, unmarked, orphans, refused };
     let Flaws { damage, torn } = scan(disk, log_directory, |entry| replay.apply(entry))?;
     if let Some((file, position)) = torn {
         tracing::warn!(
@@ -77,6 +83,7 @@ pub async fn replay_with_orphans<D: Disk>(
         );
     }
     replay.replayed.damage = damage;
+    replay.apply_refused()?;
     let segments = replay.segments.values().flatten();
     let syncs: Vec<_> =
         segments.map(|Target { path, file, .. }| file.sync().map_err(|error| failed(path, &error))).collect();
@@ -110,11 +117,24 @@ impl<D: Disk> Replay<'_, D> {
         }
         *synced = entry.sync_marker().max(*synced);
         // Even if the file has these bytes: after a failed sync, they may be in the page cache only.
-        match file.write_at(entry.position, entry.bytes) {
-            Ok(()) => self.replayed.bytes += entry.bytes.len() as u64,
-            // A bad sector concerns one log, which reports it when it reads there.
-            Err(_) if file.read_at(entry.position, &mut vec![0; entry.bytes.len()]).is_err() => {}
-            Err(error) => return Err(StorageError::of(path, &error)),
+        let written = bad_sectors::try_write(file, entry.position, entry.bytes);
+        if written.map_err(|error| StorageError::of(path, &error))? {
+            self.replayed.bytes += entry.bytes.len() as u64;
+        } else {
+            let refused = self.refused.entry((entry.path.to_owned(), entry.marker)).or_default();
+            refused.insert(entry.position, entry.bytes.to_vec());
+        }
+        Ok(())
+    }
+
+    /// A sector that stays bad concerns only its log, which reports it when it reads there.
+    fn apply_refused(&mut self) -> Result<(), StorageError> {
+        for ((segment, marker), entries) in std::mem::take(&mut self.refused) {
+            let Some(Some(Target { path, file, .. })) = self.segments.get(&marker) else { continue };
+            let left = bad_sectors::write_around(file, entries).map_err(|error| StorageError::of(path, &error))?;
+            if !left.is_empty() {
+                self.orphans.insert((segment, marker), left);
+            }
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use host::{Disk, File, Space};
@@ -39,6 +40,8 @@ struct Content {
     bytes: Vec<u8>,
     /// What the file was when it was synced, and after each write since.
     versions: Vec<Vec<u8>>,
+    /// Cannot be read, or written in part, until it is written whole.
+    bad_sector: Range<usize>,
 }
 
 #[derive(Clone)]
@@ -108,7 +111,13 @@ impl MemoryDisk {
     pub(crate) fn overwrite(&self, path: &str, bytes: Vec<u8>) {
         let mut state = self.state();
         let number = state.entries[path];
-        state.files[number] = Content { versions: vec![bytes.clone()], bytes };
+        state.files[number] = Content { versions: vec![bytes.clone()], bytes, bad_sector: 0..0 };
+    }
+
+    pub(crate) fn make_unreadable(&self, path: &str, sector: Range<usize>) {
+        let mut state = self.state();
+        let number = state.entries[path];
+        state.files[number].bad_sector = sector;
     }
 
     /// `chance(n)` draws a number below `n`.
@@ -263,6 +272,17 @@ impl Disk for MemoryDisk {
 }
 
 impl MemoryFile {
+    fn write_over_bad_sector(&self, written: Range<usize>) -> io::Result<()> {
+        let mut state = self.disk.state();
+        let sector = &mut state.files[self.number].bad_sector;
+        if written.start <= sector.start && sector.end <= written.end {
+            *sector = 0..0;
+        } else if written.start < sector.end && sector.start < written.end {
+            return Err(io::Error::other("input/output error"));
+        }
+        Ok(())
+    }
+
     fn change(&self, change: impl FnOnce(&mut Vec<u8>)) {
         let mut state = self.disk.state();
         let content = &mut state.files[self.number];
@@ -277,9 +297,12 @@ impl MemoryFile {
 impl File for MemoryFile {
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let mut state = self.disk.state();
-        let bytes = &state.files[self.number].bytes;
+        let Content { bytes, bad_sector, .. } = &state.files[self.number];
         let from = bytes.len().min(position as usize);
         let count = buffer.len().min(bytes.len() - from);
+        if 0 < count && from < bad_sector.end && bad_sector.start < from + count {
+            return Err(io::Error::other("input/output error"));
+        }
         buffer[..count].copy_from_slice(&bytes[from..from + count]);
         state.read += count;
         Ok(count)
@@ -288,6 +311,7 @@ impl File for MemoryFile {
     fn write_at(&self, position: u64, bytes: &[u8]) -> io::Result<()> {
         self.disk.state().act()?;
         let position = position as usize;
+        self.write_over_bad_sector(position..position + bytes.len())?;
         let growth = (position + bytes.len()).saturating_sub(self.length()? as usize);
         let room = usize::try_from(self.disk.state().room()).unwrap_or(usize::MAX);
         let fits = bytes.len() - growth.saturating_sub(room).min(bytes.len());

@@ -1,11 +1,12 @@
 //! Logs that share a journal: what they report as durable survives, and no entry reaches a file it was not written for.
 
+use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::Either;
-use host::Disk;
+use host::{Disk, File};
 use model::{Offset, Planted};
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng};
@@ -128,6 +129,55 @@ fn one_sync_makes_all_logs_durable() {
     let node = node.after_power_loss();
     assert_eq!((node.synced(), node.replayed.segments), (vec![3; LOGS], LOGS));
     assert!(node.disk.names().iter().all(|name| !name.contains("journal")), "{:?}", node.disk.names());
+}
+
+/// Journals batches of `value_bytes` until the first log has 2 KiB, and replays them after `sector` went bad.
+fn replayed_with_bad_sector(value_bytes: usize, sector: Range<usize>, loses_power: bool) -> Outcome {
+    const SEGMENT: &str = "data/orders-0/00000000000000000000.log";
+    let mut node = Node::in_use(64 << 20);
+    let disk = node.disk.clone();
+    let synced_bytes = disk.content(SEGMENT).len();
+    while disk.content(SEGMENT).len() < 2_048 {
+        node.append(0, 1, value_bytes).unwrap();
+        node.sync().unwrap();
+    }
+    let written = disk.content(SEGMENT);
+    drop(node);
+    if loses_power {
+        disk.lose_power(|_| 0);
+    }
+    disk.make_unreadable(SEGMENT, sector);
+    let (_, orphans) = now(journal::replay_with_orphans(&disk, "data", Planted::NONE)).unwrap();
+    let is_readable = disk.open(SEGMENT).unwrap().read_at(0, &mut [0; 2_048]).is_ok();
+    let left = orphans.into_values().flatten().collect();
+    Outcome { written, synced_bytes, replayed: disk.content(SEGMENT), is_readable, left }
+}
+
+struct Outcome {
+    written: Vec<u8>,
+    /// What the segment had before its first entry.
+    synced_bytes: usize,
+    replayed: Vec<u8>,
+    is_readable: bool,
+    /// The entries that the replay could not apply.
+    left: Vec<(u64, Vec<u8>)>,
+}
+
+#[test]
+fn entries_that_together_cover_a_bad_sector_repair_it() {
+    let Outcome { written, replayed, is_readable, left, .. } = replayed_with_bad_sector(40, 512..1_024, false);
+    assert_eq!((replayed, is_readable, left), (written, true, Vec::new()));
+}
+
+#[test]
+fn an_entry_that_begins_in_a_bad_sector_is_written_beyond_it_and_returned() {
+    for loses_power in [false, true] {
+        let Outcome { written, synced_bytes, replayed, left, .. } = replayed_with_bad_sector(900, 0..512, loses_power);
+        assert_eq!(replayed[512..], written[512..]);
+        let [(position, bytes)] = &left[..] else { panic!("{} entries were returned", left.len()) };
+        assert_eq!((*position as usize, &bytes[..]), (synced_bytes, &written[synced_bytes..][..bytes.len()]));
+        assert!(900 < bytes.len());
+    }
 }
 
 #[test]
