@@ -589,3 +589,8 @@ fn a_slow_consumer_reads_from_a_follower_that_closes_idle_connections() {
 fn a_repair_of_a_bad_sector_is_not_durable_before_the_log_opens() {
     assert_passes(include_str!("found/bad-sector-is-repaired-before-the-log-opens.toml"));
 }
+
+#[test]
+fn a_proposal_that_times_out_at_the_moment_of_a_check_was_made_in_time() {
+    assert_passes(include_str!("found/proposal-times-out-at-a-check.toml"));
+}

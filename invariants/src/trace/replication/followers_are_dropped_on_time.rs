@@ -151,13 +151,14 @@ impl Invariant for FollowersAreDroppedOnTime {
             // Any of these may have let a silent server send.
             What::NodeStarted | What::NodeResumed => _ = self.silent.remove(&node),
             What::FaultEnded { .. } => self.silent.retain(|node, _| !before.faults.is_up(*node)),
+            // The arms above have taken in an event that `before` does not show yet, so the check waits for the next.
+            _ if self.next_check <= before.now => {
+                self.next_check = before.now + CHECK_INTERVAL;
+                self.judge_all_silent(before)?;
+            }
             _ => {}
         }
-        if before.now < self.next_check {
-            return Ok(());
-        }
-        self.next_check = before.now + CHECK_INTERVAL;
-        self.judge_all_silent(before)
+        Ok(())
     }
 
     fn clue(&self) -> Option<Clue> {
