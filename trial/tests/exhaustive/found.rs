@@ -594,3 +594,8 @@ fn a_repair_of_a_bad_sector_is_not_durable_before_the_log_opens() {
 fn a_proposal_that_times_out_at_the_moment_of_a_check_was_made_in_time() {
     assert_passes(include_str!("found/proposal-times-out-at-a-check.toml"));
 }
+
+#[test]
+fn a_leader_with_old_metadata_drops_its_copy_of_a_discarded_remote_log() {
+    assert_passes(include_str!("found/copy-of-a-discarded-remote-log.toml"));
+}

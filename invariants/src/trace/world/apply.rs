@@ -306,7 +306,9 @@ impl World {
                 self.partition_mut(partition).cuts.push(cut);
             }
             Event::LogStartAdvanced { partition, to, reason, .. } => {
-                if !self.drops_only_a_copy(partition, node, reason) {
+                if self.drops_only_a_copy(partition, node, reason) {
+                    self.apply_dropped_copy(partition, node, to);
+                } else {
                     self.apply_local_start(partition, node, to);
                 }
                 let replica = self.replica_mut(partition, node);

@@ -63,6 +63,18 @@ impl World {
         }
     }
 
+    /// A replica with old metadata may still drop its copy of a remote log that an operator has just discarded. Those
+    /// records are then deleted, as if it had dropped them before the operator's order.
+    pub(super) fn apply_dropped_copy(&mut self, partition: PartitionId, node: NodeId, to: Offset) {
+        let Some(own) = self.replica(partition, node).and_then(|replica| replica.remote.as_ref()) else { return };
+        let (first_upload, dropped_below) = (own.first_upload, to.min(own.end));
+        if let Some(remote) = &mut self.partition_mut(partition).remote
+            && first_upload < remote.log.first_upload
+        {
+            remote.deleted_below = remote.deleted_below.max(dropped_below);
+        }
+    }
+
     pub(crate) fn knows_of_tiering(&self, partition: PartitionId, node: NodeId) -> bool {
         self.replica(partition, node).and_then(|replica| replica.remote.as_ref()).is_some_and(|log| log.is_enabled)
     }
