@@ -599,3 +599,8 @@ fn a_proposal_that_times_out_at_the_moment_of_a_check_was_made_in_time() {
 fn a_leader_with_old_metadata_drops_its_copy_of_a_discarded_remote_log() {
     assert_passes(include_str!("found/copy-of-a-discarded-remote-log.toml"));
 }
+
+#[test]
+fn a_producer_has_its_batch_again_after_a_power_loss_undoes_a_truncation() {
+    assert_passes(include_str!("found/power-loss-undoes-a-truncation-of-a-producer.toml"));
+}

@@ -75,6 +75,8 @@ impl Written {
 struct Log {
     /// Producers' batches and markers, with their base and end offsets.
     batches: Vec<(Written, Offset, Offset)>,
+    /// Those that the last truncations removed. A power loss can undo a truncation that is not synced yet.
+    truncated: Vec<(Written, Offset, Offset)>,
     /// Each producer's last epoch, and its epoch at the log start, which a broker remembers.
     epochs: SortedMap<ProducerId, i16>,
     epochs_below: SortedMap<ProducerId, i16>,
@@ -336,7 +338,11 @@ impl Invariant for ProducerStateIsItsRebuild {
                 self.log(partition, node).forgets(producer, entry.time, end);
             }
             Event::Truncated { partition, to, .. } => {
-                self.log(partition, node).ends_at(to, |base| is_faded(before, partition, node, base));
+                let follows_cut = before.replica(partition, node).is_some_and(|one| one.cut_unsafely == Some(one.end));
+                let log = self.log(partition, node);
+                log.truncated.retain(|_| follows_cut);
+                log.truncated.splice(..0, log.batches.iter().filter(|(_, _, end)| to < *end).copied());
+                log.ends_at(to, |base| is_faded(before, partition, node, base));
             }
             Event::Recovered { partition, log_start, log_end, .. } => {
                 let is_new = !self.logs.contains_key(&(partition, node));
@@ -350,7 +356,15 @@ impl Invariant for ProducerStateIsItsRebuild {
                                 .as_ref()
                                 .is_some_and(|second| second.end == log_end && one.end != log_end))
                 });
+                let may_be_uncut = before
+                    .replica(partition, node)
+                    .is_some_and(|one| one.lost_power && one.cut_unsafely == Some(one.end));
                 let log = self.log(partition, node);
+                for (written, base, end) in std::mem::take(&mut log.truncated) {
+                    if may_be_uncut && end <= log_end {
+                        log.push(written, base, end);
+                    }
+                }
                 log.is_in_doubt |= is_other_copy;
                 log.is_in_doubt |= unsynced.and_then(|one| one.cut_unsafely).is_some_and(|cut| cut < log_end);
                 log.ends_at(log_end, |base| is_faded(before, partition, node, base));
