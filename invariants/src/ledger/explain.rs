@@ -87,7 +87,10 @@ impl<'a> Ledger<'a> {
                 // after it again in a new epoch.
                 let renumbered = || {
                     let first = offsets.first().filter(|_| anomaly == Anomaly::Duplicate && offsets.len() == 2)?;
-                    self.destroyed_attempt(sent.record, *first).filter(|(_, at)| self.follows_lost(row, sent, *at))
+                    let destroyed = self.destroyed_attempt(sent.record, *first);
+                    destroyed
+                        .filter(|(_, at)| self.follows_lost(row, sent, *at))
+                        .or_else(|| self.follows_replaced(row, sent, *first))
                 };
                 match self.client(row) {
                     client if client.is_declared && !has_retried => None,
@@ -232,14 +235,30 @@ impl<'a> Ledger<'a> {
     /// True if the fault at this time may have destroyed an earlier record of the same producer in this partition.
     fn follows_lost(&self, row: &Row, sent: Sent, at: Time) -> bool {
         let key = self.table.records.key(sent.record);
+        self.any_earlier_send(row, sent, |one, earlier| {
+            let is_destroyed = |offset| self.destroyed_at(key, offset, Some(earlier.record)).is_some();
+            period(one).contains(&at) || earlier.offset().is_none_or(is_destroyed)
+        })
+    }
+
+    /// A leader that lacked an earlier record of the producer while `sent` was in doubt, and so found it out of
+    /// sequence. Its first attempt, at `offset`, survives if a replica with the old log leads again.
+    fn follows_replaced(&self, row: &Row, sent: Sent, offset: i64) -> Option<Allowance> {
+        let sending = Some(period(row)).filter(|_| 0 < self.retries_in_doubt(sent.record))?;
+        self.replaced(self.table.records.key(sent.record), sending.end, |lost| {
+            let is_lost = |earlier: Sent| earlier.offset().is_some_and(|at| at < offset && lost.offsets.contains(&at));
+            sending.start <= lost.until && self.any_earlier_send(row, sent, |_, earlier| is_lost(earlier))
+        })
+    }
+
+    /// True if one of the records that the same producer sent to the same partition before `sent` matches.
+    fn any_earlier_send(&self, row: &Row, sent: Sent, matches: impl Fn(&Row, Sent) -> bool) -> bool {
+        let key = self.table.records.key(sent.record);
         // A pipelined producer is one process for each record in flight.
         let own = self.table.rows().iter().filter(|one| self.client(one).name == self.client(row).name);
-        let sends = own.flat_map(|one| self.table.sends(one).iter().map(move |earlier| (one, earlier)));
-        sends.take_while(|(_, earlier)| earlier.record != sent.record).any(|(one, earlier)| {
-            let is_destroyed = |offset| self.destroyed_at(key, offset, Some(earlier.record)).is_some();
-            self.table.records.key(earlier.record) == key
-                && (period(one).contains(&at) || earlier.offset().is_none_or(is_destroyed))
-        })
+        own.flat_map(|one| self.table.sends(one).iter().map(move |earlier| (one, *earlier)))
+            .take_while(|(_, earlier)| earlier.record != sent.record)
+            .any(|(one, earlier)| self.table.records.key(earlier.record) == key && matches(one, earlier))
     }
 
     /// The loss of a transaction's marker or of its decision, either of which can reverse its outcome.

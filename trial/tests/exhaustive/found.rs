@@ -604,3 +604,8 @@ fn a_leader_with_old_metadata_drops_its_copy_of_a_discarded_remote_log() {
 fn a_producer_has_its_batch_again_after_a_power_loss_undoes_a_truncation() {
     assert_passes(include_str!("found/power-loss-undoes-a-truncation-of-a-producer.toml"));
 }
+
+#[test]
+fn a_batch_that_an_unclean_leader_refused_is_written_again_after_a_handover() {
+    assert_passes(include_str!("found/handover-after-a-refused-sequence.toml"));
+}
