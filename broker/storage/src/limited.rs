@@ -66,7 +66,7 @@ impl<D: Disk> Log<D> {
     }
 
     fn unchecked_records(&self, from: Offset, below: Offset, limits: ReadLimits) -> Result<Records, StorageError> {
-        let below = self.readable_below(from, below)?;
+        let below = self.consumable_below(from, below)?;
         self.prepare_read(from);
         let in_file = || self.records_in_file(from, below, limits.bytes_max);
         within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)

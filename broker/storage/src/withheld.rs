@@ -36,6 +36,17 @@ impl<D: Disk> Log<D> {
         }
     }
 
+    /// As [`Log::readable_below`], but also fails if only empty batches lie before the withheld offsets. A consumer's
+    /// response may consist of those only at the end of the log.
+    pub(crate) fn consumable_below(&self, from: Offset, below: Offset) -> Result<Offset, StorageError> {
+        let readable = self.readable_below(from, below)?;
+        let is_cut_short = readable < below && self.segment_to_read(from, readable)?.is_some();
+        if is_cut_short && self.first_with_records(from, readable)?.is_none() {
+            return self.readable_below(readable, below);
+        }
+        Ok(readable)
+    }
+
     fn withheld_error(&self, Range { start, end }: &Range<Offset>) -> StorageError {
         let reason = format!("offsets {start}..{end} are lost on this replica");
         StorageError::Corrupt { file: self.segments[self.segment_of(*start)].path.clone(), position: 0, reason }

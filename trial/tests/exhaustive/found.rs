@@ -609,3 +609,8 @@ fn a_producer_has_its_batch_again_after_a_power_loss_undoes_a_truncation() {
 fn a_batch_that_an_unclean_leader_refused_is_written_again_after_a_handover() {
     assert_passes(include_str!("found/handover-after-a-refused-sequence.toml"));
 }
+
+#[test]
+fn a_consumer_is_not_given_only_the_empty_batches_before_withheld_offsets() {
+    assert_passes(include_str!("found/empty-batches-before-withheld-offsets.toml"));
+}
