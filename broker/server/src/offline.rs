@@ -7,7 +7,7 @@ use std::io;
 
 use config::Config;
 use host::{Disk, Host};
-use model::{Event, Offset, PartitionId};
+use model::{Offset, PartitionId};
 use storage::StorageError;
 use storage::journal::ReplayedDisk;
 use storage::repair::{BadSectors, Survey};
@@ -120,8 +120,7 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     if has_metadata(config, disk) {
         steps.push(format!("set {}/{LOG_NAME} aside", config.metadata_directory()));
         if mode == Mode::Apply {
-            repair::set_log_aside(config, disk, REASON).await?;
-            host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+            repair::set_log_aside(config, host, REASON).await?;
         }
     }
     // The only voter starts a new cluster, which has none of these topics.

@@ -614,3 +614,8 @@ fn a_batch_that_an_unclean_leader_refused_is_written_again_after_a_handover() {
 fn a_consumer_is_not_given_only_the_empty_batches_before_withheld_offsets() {
     assert_passes(include_str!("found/empty-batches-before-withheld-offsets.toml"));
 }
+
+#[test]
+fn a_metadata_log_counts_as_set_aside_before_its_move_is_synced() {
+    assert_passes(include_str!("found/power-loss-while-metadata-is-set-aside.toml"));
+}

@@ -85,7 +85,26 @@ pub(crate) async fn move_in<D: Disk>(
     for name in names {
         disk.rename(&format!("{data_directory}/{name}"), &format!("{entry}/{name}"))?;
     }
-    // The new names first: a power loss in between must not leave the directories without any.
+    sync_move(disk, data_directory, entry).await
+}
+
+/// The same for the metadata log, whose directory is `name`.
+pub(crate) async fn move_metadata<H: Host>(
+    host: &H,
+    data_directory: &str,
+    name: &str,
+    reason: &str,
+) -> io::Result<String> {
+    let disk = host.disk();
+    let entry = new_entry(disk, data_directory, reason).await?;
+    disk.rename(&format!("{data_directory}/{name}"), &format!("{entry}/{name}"))?;
+    // Before the syncs, because the next start may find the log gone even if this process ends during them.
+    host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+    sync_move(disk, data_directory, entry).await
+}
+
+/// Syncs the new names first: a power loss in between must not leave the directories without any. Returns `entry`.
+async fn sync_move<D: Disk>(disk: &D, data_directory: &str, entry: String) -> io::Result<String> {
     disk.sync_directory(&entry).await?;
     disk.sync_directory(data_directory).await?;
     Ok(entry)
@@ -102,9 +121,7 @@ pub(crate) async fn move_in_as<D: Disk>(
     disk.list(path)?;
     let entry = new_entry(disk, data_directory, reason).await?;
     disk.rename(path, &format!("{entry}/{name}"))?;
-    disk.sync_directory(&entry).await?;
-    disk.sync_directory(data_directory).await?;
-    Ok(entry)
+    sync_move(disk, data_directory, entry).await
 }
 
 /// Makes an empty directory for a part of the log `name` in a new entry, and returns its path.

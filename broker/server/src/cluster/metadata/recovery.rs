@@ -146,8 +146,7 @@ pub(super) async fn find<H: Host>(
             model::reached!("a damaged metadata log was set aside");
             let state = state_file::read(disk, &state_file::path(config.metadata_directory()))?;
             let reason = format!("the metadata log is damaged: {error}");
-            let entry = set_log_aside(config, disk, state, &known_voters, &reason).await?;
-            host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+            let entry = set_log_aside(config, host, state, &known_voters, &reason).await?;
             tracing::error!(
                 %error,
                 directory = entry,
@@ -206,9 +205,8 @@ async fn discard_damaged_state<H: Host>(config: &Config, host: &H, voters: &Vote
     model::reached!("a start found the quorum state damaged");
     tracing::error!(path, "the quorum state is damaged and is discarded; check the disk");
     if voters.contains(config.node_id) && VOTERS_FOR_ABSTENTION_MIN <= voters.len() && has_log(disk, directory) {
-        let entry =
-            set_aside::move_in(disk, directory, &[log::NAME], "the quorum state was damaged").await.map_err(failed)?;
-        host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+        let reason = "the quorum state was damaged";
+        let entry = set_aside::move_metadata(host, directory, log::NAME, reason).await.map_err(failed)?;
         tracing::warn!(directory = entry, "the metadata log was set aside; fetching it from the quorum");
     }
     state_file::remove(disk, directory, &path).await.map_err(failed)
@@ -266,16 +264,17 @@ pub(super) async fn open_stored<H: Host>(
 
 /// Sets the metadata log aside, and returns where it is now. A voter abstains until it has caught up, like one with an
 /// empty disk, and continues in a later epoch, in which no leader counts on what it had.
-pub(super) async fn set_log_aside<D: Disk>(
+pub(super) async fn set_log_aside<H: Host>(
     config: &Config,
-    disk: &D,
+    host: &H,
     state: QuorumState,
     voters: &VoterSet,
     reason: &str,
 ) -> Result<String, StorageError> {
-    abstain(config, disk, state, voters).await?;
+    abstain(config, host.disk(), state, voters).await?;
     let directory = config.metadata_directory();
-    set_aside::move_in(disk, directory, &[log::NAME], reason).await.map_err(|error| StorageError::of(directory, &error))
+    let moved = set_aside::move_metadata(host, directory, log::NAME, reason).await;
+    moved.map_err(|error| StorageError::of(directory, &error))
 }
 
 async fn abstain<D: Disk>(

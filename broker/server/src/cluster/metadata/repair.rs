@@ -73,7 +73,8 @@ pub(crate) async fn become_only_voter<H: Host>(
 }
 
 /// Sets the metadata log aside.
-pub(crate) async fn set_log_aside<D: Disk>(config: &Config, disk: &D, reason: &str) -> Result<(), StorageError> {
+pub(crate) async fn set_log_aside<H: Host>(config: &Config, host: &H, reason: &str) -> Result<(), StorageError> {
+    let disk = host.disk();
     let (directory, path) = (config.metadata_directory(), state_file::path(config.metadata_directory()));
     let (state, voters) = match state_file::read(disk, &path) {
         Ok(state) => (state, known_voters(config, disk)),
@@ -88,7 +89,7 @@ pub(crate) async fn set_log_aside<D: Disk>(config: &Config, disk: &D, reason: &s
         let written = state_file::write(disk.clone(), path, QuorumState { leader: None, ..state }).await;
         written.map_err(|error| failed(config, &error))?;
     }
-    recovery::set_log_aside(config, disk, state, &voters, reason).await.map(drop)
+    recovery::set_log_aside(config, host, state, &voters, reason).await.map(drop)
 }
 
 /// Makes the node accept any metadata. Without marks it has no proof of deletion, so it sets unknown partitions aside.
