@@ -619,3 +619,8 @@ fn a_consumer_is_not_given_only_the_empty_batches_before_withheld_offsets() {
 fn a_metadata_log_counts_as_set_aside_before_its_move_is_synced() {
     assert_passes(include_str!("found/power-loss-while-metadata-is-set-aside.toml"));
 }
+
+#[test]
+fn a_start_without_a_registration_does_not_reveal_an_old_disk() {
+    assert_passes(include_str!("found/old-disk-from-before-an-unregistered-start.toml"));
+}

@@ -7,7 +7,7 @@
 //!
 //! A disk restored from a snapshot of the broker's last run looks like one after a crash, so that broker may be elected
 //! once per partition, and again if nothing has been committed since. It must hand over before anything committed is
-//! lost, which other invariants judge.
+//! lost, which other invariants judge. A process that was never unfenced is no run: the metadata may not show it.
 
 use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
 use model::sorted::{SortedMap, SortedSet};
@@ -32,14 +32,19 @@ pub(crate) struct ElectedLeaderIsComplete {
     judged: u64,
     unclean: u64,
     lost: i64,
-    /// Nodes that have not started since their disks were saved.
-    saved_in_this_run: SortedSet<NodeId>,
+    /// Nodes of which no later process was unfenced since their disks were saved, and whether one has started.
+    saved_in_last_run: SortedMap<NodeId, bool>,
     /// Nodes that got such a snapshot back, and the partitions that they have caught up with (`None`) or led since,
     /// with the offset that was committed at the first election.
     put_back: SortedMap<NodeId, SortedMap<PartitionId, Option<Offset>>>,
 }
 
 impl ElectedLeaderIsComplete {
+    /// True if the metadata of `node` has a registration of `broker` from after the last start of its node `owner`.
+    fn knows_process(&self, node: NodeId, broker: BrokerId, owner: NodeId) -> bool {
+        self.outdated.get(&owner).is_none_or(|old| Some(old) < self.registered.get(&(node, broker)))
+    }
+
     /// Checks a leader from outside the in-sync set, which `node` is the first to apply.
     fn elected_uncleanly(
         &self,
@@ -55,7 +60,7 @@ impl ElectedLeaderIsComplete {
         let is_live = |&(broker, other): &(BrokerId, NodeId)| {
             self.unfenced.contains(&(node, broker))
                 // The controller may have decided before the broker restarted.
-                && self.outdated.get(&other).is_none_or(|old| Some(old) < self.registered.get(&(node, broker)))
+                && self.knows_process(node, broker, other)
                 && world.faults.is_up(other)
                 && !self.stopping.contains(&other)
                 && !world.faults.is_active(Effect::Process, other)
@@ -139,14 +144,14 @@ impl Invariant for ElectedLeaderIsComplete {
         }
         match entry.what {
             What::Operator(OperatorStep::DiskSaved) => {
-                self.saved_in_this_run.insert(node);
+                self.saved_in_last_run.insert(node, false);
                 Ok(())
             }
             What::NodeStarted => {
                 self.unfenced.retain(|(of, _)| *of != node);
                 self.failed_directories.remove(&node);
                 self.opened.remove(&node);
-                self.saved_in_this_run.remove(&node);
+                self.saved_in_last_run.entry(node).and_modify(|has_started| *has_started = true);
                 Ok(())
             }
             What::Witnessed(Event::LogDirectoryFailed { .. }) => {
@@ -159,6 +164,11 @@ impl Invariant for ElectedLeaderIsComplete {
             }
             What::Witnessed(Event::BrokerUnfenced { broker }) => {
                 self.unfenced.insert((node, broker));
+                if let Some(owner) = before.node_of(broker).filter(|owner| self.knows_process(node, broker, *owner))
+                    && self.saved_in_last_run.get(&owner) == Some(&true)
+                {
+                    self.saved_in_last_run.remove(&owner);
+                }
                 Ok(())
             }
             What::Witnessed(
@@ -187,7 +197,7 @@ impl Invariant for ElectedLeaderIsComplete {
                     Ok(())
                 }
             }
-            What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_this_run.contains(&node) => {
+            What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_last_run.contains_key(&node) => {
                 self.put_back.insert(node, SortedMap::new());
                 Ok(())
             }
