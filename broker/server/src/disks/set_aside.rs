@@ -50,14 +50,37 @@ pub(crate) async fn move_partitions<H: Host>(
     partitions: &[(String, TopicId)],
     reason: &str,
 ) -> io::Result<String> {
-    let names: Vec<&str> = partitions.iter().map(|(name, _)| name.as_str()).collect();
-    let entry = move_in(host.disk(), log_directory, &names, reason).await?;
-    for (name, topic) in partitions {
-        if let Some(index) = partition_directories::index_of(name) {
-            host.witness(Event::ReplicaSetAside { partition: PartitionId { topic: *topic, index } });
+    let id = |name, topic| Some(PartitionId { topic, index: partition_directories::index_of(name)? });
+    let logs: Vec<_> = partitions.iter().map(|(name, topic)| (name.as_str(), id(name, *topic))).collect();
+    move_logs(host, log_directory, &logs, reason).await
+}
+
+/// The same for the metadata log, whose directory is `name`.
+pub(crate) async fn move_metadata<H: Host>(
+    host: &H,
+    data_directory: &str,
+    name: &str,
+    reason: &str,
+) -> io::Result<String> {
+    move_logs(host, data_directory, &[(name, Some(PartitionId::METADATA))], reason).await
+}
+
+async fn move_logs<H: Host>(
+    host: &H,
+    data_directory: &str,
+    logs: &[(&str, Option<PartitionId>)],
+    reason: &str,
+) -> io::Result<String> {
+    let disk = host.disk();
+    let entry = new_entry(disk, data_directory, reason).await?;
+    for &(name, id) in logs {
+        disk.rename(&format!("{data_directory}/{name}"), &format!("{entry}/{name}"))?;
+        // Before the syncs, because the next start may find the log gone even if this process ends during them.
+        if let Some(partition) = id {
+            host.witness(Event::ReplicaSetAside { partition });
         }
     }
-    Ok(entry)
+    sync_move(disk, data_directory, entry).await
 }
 
 /// Moves the logs of an entry back into its data directory, and removes the entry.
@@ -85,21 +108,6 @@ pub(crate) async fn move_in<D: Disk>(
     for name in names {
         disk.rename(&format!("{data_directory}/{name}"), &format!("{entry}/{name}"))?;
     }
-    sync_move(disk, data_directory, entry).await
-}
-
-/// The same for the metadata log, whose directory is `name`.
-pub(crate) async fn move_metadata<H: Host>(
-    host: &H,
-    data_directory: &str,
-    name: &str,
-    reason: &str,
-) -> io::Result<String> {
-    let disk = host.disk();
-    let entry = new_entry(disk, data_directory, reason).await?;
-    disk.rename(&format!("{data_directory}/{name}"), &format!("{entry}/{name}"))?;
-    // Before the syncs, because the next start may find the log gone even if this process ends during them.
-    host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
     sync_move(disk, data_directory, entry).await
 }
 
