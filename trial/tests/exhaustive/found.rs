@@ -624,3 +624,8 @@ fn a_metadata_log_counts_as_set_aside_before_its_move_is_synced() {
 fn a_start_without_a_registration_does_not_reveal_an_old_disk() {
     assert_passes(include_str!("found/old-disk-from-before-an-unregistered-start.toml"));
 }
+
+#[test]
+fn a_handover_target_that_starts_after_its_successor_brings_nothing_back() {
+    assert_passes(include_str!("found/handover-target-starts-after-its-successor.toml"));
+}

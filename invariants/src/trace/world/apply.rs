@@ -218,6 +218,7 @@ impl World {
             Event::BecameLeader { partition, epoch, log_end, high_watermark } => {
                 self.became_leader(node, partition, epoch, log_end);
                 if self.brings_back(partition, node, high_watermark) {
+                    self.give_up_if_superseded(partition, epoch);
                     self.advanced(entry, node, partition, epoch, high_watermark);
                 }
                 // It may have started from its checkpoint.
@@ -544,6 +545,16 @@ impl World {
                 replica.high_watermark = replica.high_watermark.min(end);
             }
         }
+    }
+
+    /// A leader that starts after its successor is too late to bring lost records back: the successor has gone on
+    /// without them.
+    fn give_up_if_superseded(&mut self, partition: PartitionId, epoch: LeaderEpoch) {
+        let leading = self.replicas(partition).filter_map(|(_, replica)| replica.leading).max();
+        let state = self.partition_mut(partition);
+        let newest = state.newest().map(|newest| newest.leader_epoch);
+        let started = leading.max(state.committed_by.keys().next_back().copied()).min(newest);
+        state.unclean_epoch = state.unclean_epoch.max(started.filter(|started| epoch < *started));
     }
 
     /// Whether this replica has, up to `end`, only batches that were committed until an allowed loss took them. If it
