@@ -13,6 +13,7 @@ use host::{Disk, File};
 use model::sorted::{SortedMap, SortedSet};
 use model::{Epochs, Offset};
 
+use crate::error::Failure;
 use crate::journal::Marker;
 use crate::recovery::segment_path;
 use crate::segment::Segment;
@@ -183,6 +184,8 @@ impl<D: Disk> Log<D> {
         }
         (self.synced, self.journaled) = (self.synced(), Offset::ZERO);
         (self.journal, self.sync_marker) = (None, None);
+        // The former journal may still sync the former files. An error of either disk must not fail the other.
+        self.failure = Failure::default();
         self.directory_changes += 1;
         let former = FormerFiles { _markers: std::mem::take(&mut self.markers) };
         self.mark_recovered();

@@ -629,3 +629,8 @@ fn a_start_without_a_registration_does_not_reveal_an_old_disk() {
 fn a_handover_target_that_starts_after_its_successor_brings_nothing_back() {
     assert_passes(include_str!("found/handover-target-starts-after-its-successor.toml"));
 }
+
+#[test]
+fn a_log_that_has_moved_is_not_failed_by_its_former_directory() {
+    assert_passes(include_str!("found/former-directory-fails-after-a-move.toml"));
+}
