@@ -634,3 +634,8 @@ fn a_handover_target_that_starts_after_its_successor_brings_nothing_back() {
 fn a_log_that_has_moved_is_not_failed_by_its_former_directory() {
     assert_passes(include_str!("found/former-directory-fails-after-a-move.toml"));
 }
+
+#[test]
+fn a_batch_that_a_handover_brought_back_is_acknowledged_again() {
+    assert_passes(include_str!("found/batch-is-repeated-after-a-handover.toml"));
+}

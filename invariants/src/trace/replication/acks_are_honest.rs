@@ -73,6 +73,13 @@ impl AcksAreHonest {
             state.newest().is_some_and(|newest| !newest.members.contains(&broker))
                 && state.committed_at(base).is_some_and(|at| Some(at) < started_at)
         };
+        // An allowed loss took the batch, and this leader was elected with it below its high watermark. A replica that
+        // was in sync meanwhile is still eligible, and has not fetched it yet.
+        let is_brought_back = || {
+            let loss = world.losses(partition).find(|loss| loss.offsets.start <= base && end <= loss.offsets.end);
+            end <= state.high_watermark_at(replica.role_changed_at).min(replica.leading_from)
+                && loss.is_some_and(|loss| world.excuses_since(loss.excuse, Some(node), Some(partition), Some(loss.at)))
+        };
         for &broker in &replica.in_sync_at_most {
             let Some(follower) = world.replica_of(partition, broker) else { continue };
             // A replica that has left the set may reset its log, or lose what it had synced to a disk fault or a
@@ -81,6 +88,7 @@ impl AcksAreHonest {
                 world.has_let_go(partition, broker)
                     || end <= follower.synced_max && is_repeated_since_restart(broker)
                     || world.node_of(broker).is_some_and(|node| world.excuses_lost_copy(node, partition, end))
+                    || !replica.in_sync.contains(&broker) && is_brought_back()
             };
             if let Some(on_disk) = follower.on_disk.filter(|&on_disk| on_disk < end && !has_left()) {
                 return Err(format!(
