@@ -639,3 +639,8 @@ fn a_log_that_has_moved_is_not_failed_by_its_former_directory() {
 fn a_batch_that_a_handover_brought_back_is_acknowledged_again() {
     assert_passes(include_str!("found/batch-is-repeated-after-a-handover.toml"));
 }
+
+#[test]
+fn a_log_with_untraced_batches_replaces_those_of_a_later_epoch() {
+    assert_passes(include_str!("found/untraced-batches-win-a-second-unclean-election.toml"));
+}

@@ -510,6 +510,7 @@ impl World {
         let uncut_from = replica.uncut_from;
         if state.newest().is_none_or(|newest| newest.leader_epoch <= epoch) {
             (state.may_be_unclean, replica.silent_loss, replica.uncut_from) = (false, None, None);
+            replica.led_untraced_in = uncut_from.map(|_| epoch).or(replica.led_untraced_in);
         }
         let Some(excuse) = excuse else { return };
         let last_unclean = state.unclean_epoch;
@@ -518,7 +519,12 @@ impl World {
         let agreed =
             replica.log.conflict(&state.canonical, Offset::ZERO, required).map_or(log_end, |(ours, _)| ours.base);
         let is_unknown = |from: &Offset| replica.log.holding(replica.start.max(*from)).is_none();
-        let end = agreed.min(log_end).min(required).min(uncut_from.filter(is_unknown).unwrap_or(log_end));
+        let rewritten = replica.led_untraced_in.and_then(|led| {
+            let committed = state.canonical.overlapping(replica.start, required.max(replica.start));
+            committed.filter(|batch| led < batch.epoch).map(|batch| batch.base).find(is_unknown)
+        });
+        let end = uncut_from.filter(is_unknown).into_iter().chain(rewritten).fold(agreed.min(log_end), Offset::min);
+        let end = end.min(required);
         if end < required || last_unclean != state.unclean_epoch {
             // After an earlier loss, producers have sent their open batches again with new sequence numbers. This
             // leader's uncommitted records may be the originals.

@@ -63,6 +63,8 @@ pub(crate) struct Replica {
     pub(crate) cut_unsafely: Option<Offset>,
     /// A power loss may have brought truncated records back from here on.
     pub(crate) uncut_from: Option<Offset>,
+    /// The last epoch that it began to lead with such batches. None of them can be from a later epoch.
+    pub(super) led_untraced_in: Option<LeaderEpoch>,
     /// The batches in the file that compaction is writing, each with its remaining offsets.
     pub(super) compacting: Vec<(Batch, Vec<Offset>)>,
     /// A fault has damaged its files: records may be lost, and its reported syncs no longer hold.
