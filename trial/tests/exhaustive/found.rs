@@ -644,3 +644,8 @@ fn a_batch_that_a_handover_brought_back_is_acknowledged_again() {
 fn a_log_with_untraced_batches_replaces_those_of_a_later_epoch() {
     assert_passes(include_str!("found/untraced-batches-win-a-second-unclean-election.toml"));
 }
+
+#[test]
+fn producer_state_may_lack_a_batch_that_only_the_object_store_has() {
+    assert_passes(include_str!("found/last-local-copy-of-an-uploaded-batch-is-damaged.toml"));
+}

@@ -324,7 +324,7 @@ impl Invariant for ProducerStateIsItsRebuild {
                     && !before.excuses_since(Excuse::ExpiredProducer, Some(node), Some(partition), expired_at)
                     && !before.excuses(Excuse::DamagedLog, node, partition)
                     && !before.excuses_loss_after(node, partition, base)
-                    && !before.excuses_destroyed(node, partition, base)
+                    && !before.excuses_destroyed_on_disks(node, partition, base)
                 {
                     let name = before.name(node);
                     return Err(format!(

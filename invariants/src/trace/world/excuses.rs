@@ -70,6 +70,13 @@ impl World {
         self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
     }
 
+    /// The same if the object store still has the record. Brokers rebuild their state only from their disks.
+    pub(crate) fn excuses_destroyed_on_disks(&self, node: NodeId, partition: PartitionId, offset: Offset) -> bool {
+        let since = self.partition(partition).and_then(|state| state.only_remote_at(offset));
+        self.excuses_destroyed(node, partition, offset)
+            || self.excuses_since(Excuse::DestroyedRecords, Some(node), Some(partition), since)
+    }
+
     /// True if a committed batch need not have a record at these offsets, because a fault has destroyed every copy.
     pub(crate) fn excuses_missing(&self, node: NodeId, partition: PartitionId, offsets: Range<Offset>) -> bool {
         let since = self.partition(partition).and_then(|state| Some(state.destroyed_in(offsets).next()?.at));

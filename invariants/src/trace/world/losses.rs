@@ -94,6 +94,12 @@ impl Partition {
         self.destroyed_in(from..to).next().is_some()
     }
 
+    /// When a fault left the acknowledged record at this offset only in the object store.
+    pub(super) fn only_remote_at(&self, offset: Offset) -> Option<Time> {
+        let has_it = |one: &&Destroyed| one.was_acknowledged && (one.batch.base..one.batch.end).contains(&offset);
+        self.losses.only_remote.iter().find(has_it).map(|one| one.at)
+    }
+
     /// When a fault destroyed the acknowledged record at this offset.
     pub(crate) fn destroyed_at(&self, offset: Offset) -> Option<Time> {
         self.destroyed_in(offset..offset.plus(1)).find(|one| one.was_acknowledged).map(|one| one.at)
