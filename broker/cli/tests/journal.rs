@@ -2,7 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use crate::support::{Running, printed, refused, run, run_with, single};
@@ -75,6 +75,39 @@ fn the_last_replica_with_a_damaged_journal_leads_only_after_an_unclean_election(
     assert!(topic.contains("leader none"), "{topic}");
     call(&address, &["elect", "orders", "--unclean"]);
     assert_eq!(call(&address, &["consume", "orders"]), "one\ntwo\nfour\n");
+}
+
+/// Imitates a copy of a crashed node's directory that has left out the markers, which are empty files.
+fn crash_and_remove_markers(data: &Path) {
+    let (node, _, synced) = start_with_records(data);
+    lose_power(node, data, synced);
+    let files = data.join("orders-0").read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let is_marker = |path: &PathBuf| path.extension().is_some_and(|ending| ending == "tmp" || ending == "journal");
+    files.filter(is_marker).for_each(|path| std::fs::remove_file(path).unwrap());
+}
+
+#[test]
+fn a_start_sets_aside_the_batches_whose_markers_are_gone() {
+    let data = tempfile::tempdir().unwrap();
+    crash_and_remove_markers(data.path());
+
+    let (_node, address) = single(data.path().to_str().unwrap());
+    call(&address, &["topic", "create", "saved"]);
+    let saved = data.path().join("set-aside/1/orders-0");
+    call(&address, &["set-aside", "replay", saved.to_str().unwrap(), "--to", "saved"]);
+    assert_eq!(call(&address, &["consume", "saved"]), "two\nthree\nfour\n");
+}
+
+#[test]
+fn a_start_keeps_the_whole_journal_if_it_cannot_set_such_batches_aside() {
+    let data = tempfile::tempdir().unwrap();
+    crash_and_remove_markers(data.path());
+    // Without the topic id, the batches cannot be made into a log.
+    std::fs::write(data.path().join("orders-0/partition.metadata"), "rot").unwrap();
+    let frames = std::fs::read(data.path().join("journal/0.frames")).unwrap();
+
+    let _node = single(data.path().to_str().unwrap());
+    assert!(std::fs::read(data.path().join("set-aside/1/journal/0.frames")).unwrap() == frames);
 }
 
 #[test]

@@ -24,9 +24,11 @@ pub(crate) async fn run<H: Host>(host: &H, directory: &str) -> io::Result<()> {
         model::reached!("a start replayed the journal");
         tracing::info!(directory, segments, bytes, "replayed the journal");
     }
+    let mut has_last_copies = false;
     for ((segment, _), entries) in orphans {
         if let Err(error) = save_orphans(disk, directory, &segment, entries).await {
             tracing::error!(segment, %error, "cannot set aside the batches that only the journal has");
+            has_last_copies = true;
         }
     }
     if let Some((file, position)) = damage
@@ -50,11 +52,19 @@ pub(crate) async fn run<H: Host>(host: &H, directory: &str) -> io::Result<()> {
         disk.sync_names_below(directory).await?;
         // One invalid frame may hold intact batches of many logs.
         let reason = "the journal was damaged; its valid frames were applied, and it is kept only for inspection";
-        if disk.list(&format!("{directory}/{}", journal::DIRECTORY)).is_ok()
+        if !has_last_copies
+            && disk.list(&format!("{directory}/{}", journal::DIRECTORY)).is_ok()
             && let Err(error) = set_aside::move_in(disk, directory, &[journal::DIRECTORY], reason).await
         {
             tracing::warn!(directory, %error, "cannot set the damaged journal aside; deleting it");
         }
+    }
+    if has_last_copies {
+        free_space::release_reserve(disk, directory);
+        let reason = "the journal has batches that could neither be written to their log nor be set aside alone";
+        set_aside::move_in(disk, directory, &[journal::DIRECTORY], reason).await.map_err(|error| {
+            io::Error::other(format!("cannot set aside the journal, which may have acknowledged records: {error}"))
+        })?;
     }
     journal::remove(disk, directory).await.map_err(io::Error::other)
 }

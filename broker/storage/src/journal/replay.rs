@@ -112,8 +112,14 @@ impl<D: Disk> Replay<'_, D> {
             self.keep_if_orphan(entry);
             return Ok(());
         };
-        if !marked.admits(self.disk, path, entry) {
-            return Ok(());
+        match marked.admits(self.disk, path, entry) {
+            Some(true) => {}
+            Some(false) => return Ok(()),
+            None => {
+                let of_segment = self.orphans.entry((entry.path.to_owned(), entry.marker)).or_default();
+                of_segment.insert(entry.position, entry.bytes.to_vec());
+                return Ok(());
+            }
         }
         *synced = entry.sync_marker().max(*synced);
         // Even if the file has these bytes: after a failed sync, they may be in the page cache only.
@@ -133,7 +139,7 @@ impl<D: Disk> Replay<'_, D> {
             let Some(Some(Target { path, file, .. })) = self.segments.get(&marker) else { continue };
             let left = bad_sectors::write_around(file, entries).map_err(|error| StorageError::of(path, &error))?;
             if !left.is_empty() {
-                self.orphans.insert((segment, marker), left);
+                self.orphans.entry((segment, marker)).or_default().extend(left);
             }
         }
         Ok(())

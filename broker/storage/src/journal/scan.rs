@@ -40,7 +40,7 @@ pub fn for_each_entry<D: Disk>(
 ) -> Result<(), StorageError> {
     let visit_if_marked = |entry: &Entry<'_>| {
         let path = format!("{log_directory}/{}", entry.path);
-        if Marked::of(disk, &path, entry.marker)?.admits(disk, &path, entry) {
+        if Marked::of(disk, &path, entry.marker)?.admits(disk, &path, entry) == Some(true) {
             visit(&path, entry.bytes);
         }
         Ok(())
@@ -143,13 +143,14 @@ impl Marked {
     }
 
     /// True if the entry belongs to the file at `segment`. In doubt it may only fill in what is missing.
-    pub(super) fn admits<D: Disk>(self, disk: &D, segment: &str, entry: &Entry<'_>) -> bool {
+    /// None if that part of the file cannot be read.
+    pub(super) fn admits<D: Disk>(self, disk: &D, segment: &str, entry: &Entry<'_>) -> Option<bool> {
         if self != Marked::TwinOnly {
-            return self == Marked::Yes;
+            return Some(self == Marked::Yes);
         }
         let mut found = vec![0; entry.bytes.len()];
-        disk.open(segment).and_then(|file| file.read_at(entry.position, &mut found)).is_ok()
-            && found.iter().zip(entry.bytes).all(|(found, written)| found == written || *found == 0)
+        disk.open(segment).and_then(|file| file.read_at(entry.position, &mut found)).ok()?;
+        Some(found.iter().zip(entry.bytes).all(|(found, written)| found == written || *found == 0))
     }
 }
 

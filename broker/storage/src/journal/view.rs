@@ -38,7 +38,7 @@ impl<D: Disk> ReplayedDisk<D> {
         let mut segments: SortedMap<String, (Entries, Option<SyncMarker>)> = SortedMap::new();
         let flaws = scan(disk, log_directory, |entry| {
             let path = format!("{log_directory}/{}", entry.path);
-            if Marked::of(disk, &path, entry.marker)?.admits(disk, &path, entry) {
+            if Marked::of(disk, &path, entry.marker)?.admits(disk, &path, entry) == Some(true) {
                 let (entries, synced) = segments.entry(path).or_default();
                 let known = entries.entry(entry.position).or_default();
                 known.extend(entry.bytes.iter().skip(known.len()));

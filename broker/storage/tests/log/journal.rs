@@ -132,7 +132,7 @@ fn one_sync_makes_all_logs_durable() {
 }
 
 /// Journals batches of `value_bytes` until the first log has 2 KiB, and replays them after `sector` went bad.
-fn replayed_with_bad_sector(value_bytes: usize, sector: Range<usize>, loses_power: bool) -> Outcome {
+fn replayed_with_bad_sector(value_bytes: usize, sector: Range<usize>, before: impl Fn(&MemoryDisk)) -> Outcome {
     const SEGMENT: &str = "data/orders-0/00000000000000000000.log";
     let mut node = Node::in_use(64 << 20);
     let disk = node.disk.clone();
@@ -143,9 +143,7 @@ fn replayed_with_bad_sector(value_bytes: usize, sector: Range<usize>, loses_powe
     }
     let written = disk.content(SEGMENT);
     drop(node);
-    if loses_power {
-        disk.lose_power(|_| 0);
-    }
+    before(&disk);
     disk.make_unreadable(SEGMENT, sector);
     let (_, orphans) = now(journal::replay_with_orphans(&disk, "data", Planted::NONE)).unwrap();
     let is_readable = disk.open(SEGMENT).unwrap().read_at(0, &mut [0; 2_048]).is_ok();
@@ -165,19 +163,30 @@ struct Outcome {
 
 #[test]
 fn entries_that_together_cover_a_bad_sector_repair_it() {
-    let Outcome { written, replayed, is_readable, left, .. } = replayed_with_bad_sector(40, 512..1_024, false);
+    let Outcome { written, replayed, is_readable, left, .. } = replayed_with_bad_sector(40, 512..1_024, |_| {});
     assert_eq!((replayed, is_readable, left), (written, true, Vec::new()));
 }
 
 #[test]
 fn an_entry_that_begins_in_a_bad_sector_is_written_beyond_it_and_returned() {
-    for loses_power in [false, true] {
-        let Outcome { written, synced_bytes, replayed, left, .. } = replayed_with_bad_sector(900, 0..512, loses_power);
+    let lose_power = |disk: &MemoryDisk| disk.lose_power(|_| 0);
+    for before in [|_: &MemoryDisk| {}, lose_power] {
+        let Outcome { written, synced_bytes, replayed, left, .. } = replayed_with_bad_sector(900, 0..512, before);
         assert_eq!(replayed[512..], written[512..]);
         let [(position, bytes)] = &left[..] else { panic!("{} entries were returned", left.len()) };
         assert_eq!((*position as usize, &bytes[..]), (synced_bytes, &written[synced_bytes..][..bytes.len()]));
         assert!(900 < bytes.len());
     }
+}
+
+#[test]
+fn an_entry_that_has_only_the_twin_of_its_marker_and_meets_a_bad_sector_is_returned() {
+    let remove_markers = |disk: &MemoryDisk| {
+        disk.names().iter().filter(|name| name.ends_with(".tmp")).for_each(|name| disk.remove(name).unwrap());
+    };
+    let Outcome { written, synced_bytes, left, .. } = replayed_with_bad_sector(900, 0..512, remove_markers);
+    let [(position, bytes)] = &left[..] else { panic!("{} entries were returned", left.len()) };
+    assert_eq!((*position as usize, &bytes[..]), (synced_bytes, &written[synced_bytes..][..bytes.len()]));
 }
 
 #[test]
