@@ -6,7 +6,7 @@
 //! an indeterminate send count too.
 
 use evidence::Outcome;
-use evidence::history::{Detail, Kind, NONE, Row, Sent, Table};
+use evidence::history::{Detail, Kind, Moment, NONE, Row, Sent, Table};
 use model::sorted::{SortedMap, SortedSet};
 
 use super::anomaly::Terms;
@@ -43,6 +43,10 @@ pub(crate) struct Log {
     pub(crate) highest: Option<(i64, u32)>,
     /// Records below may be missing, according to a log start lookup or a deletion that may have succeeded.
     pub(crate) start: i64,
+    /// The highest start that a lookup returned. Retention may have moved the start there at any time.
+    looked_up_start: i64,
+    /// When each deletion began, and below which offset it or an earlier one may have deleted the records.
+    deletions: Vec<(Moment, i64)>,
     /// Known holes, sorted and disjoint.
     holes: Vec<(i64, i64)>,
 }
@@ -120,12 +124,17 @@ impl Logs {
                 Some(Detail::Ends(ends)) if row.outcome == Outcome::Ok => {
                     for &(key, start, _) in ends {
                         self.start(key, start);
+                        let log = &mut self.logs[key as usize];
+                        log.looked_up_start = log.looked_up_start.max(start);
                         asked.insert(key, row.asked.index);
                     }
                 }
                 Some(Detail::Deleted(offsets)) => {
                     for &(key, below) in offsets {
                         self.start(key, below);
+                        let deletions = &mut self.logs[key as usize].deletions;
+                        let earlier = deletions.last().map_or(0, |&(_, earlier)| earlier);
+                        deletions.push((row.asked, if below < 0 { i64::MAX } else { below.max(earlier) }));
                         if below < 0 {
                             let since = row.told.map_or(u64::MAX, |completion| completion.index);
                             let doubt = doubts.entry(key).or_default();
@@ -312,8 +321,18 @@ impl Log {
 
     /// Whether the offset is below the log start or in a known hole.
     pub(crate) fn is_gone(&self, offset: i64) -> bool {
+        offset < self.start || self.is_in_hole(offset)
+    }
+
+    pub(crate) fn is_in_hole(&self, offset: i64) -> bool {
         let hole = self.holes.partition_point(|&(from, _)| from <= offset).checked_sub(1);
-        offset < self.start || hole.is_some_and(|hole| offset < self.holes[hole].1)
+        hole.is_some_and(|hole| offset < self.holes[hole].1)
+    }
+
+    /// The start without the deletions that begin later. `has_begun` is true for the others.
+    pub(crate) fn start_while(&self, has_begun: impl Fn(Moment) -> bool) -> i64 {
+        let begun = self.deletions.partition_point(|&(asked, _)| has_begun(asked));
+        self.deletions[..begun].last().map_or(0, |&(_, below)| below).max(self.looked_up_start).min(self.start)
     }
 
     /// True if a known hole has an offset above `offset`, or any offset if there is none.

@@ -466,7 +466,11 @@ impl Case<'_> {
             let written = log.known_in(from.max(start), next).filter(|(_, record)| !is_refused(self.table, *record));
             return written.map(|(offset, _)| offset).find(is_intact);
         }
+        let start = log.start_while(|asked| row.told.is_none_or(|told| !self.precedes(told, asked)));
+        let deleted_later = log
+            .known_in(from.max(start), next.min(log.start))
+            .filter(|&(offset, record)| !log.is_in_hole(offset) && !is_refused(self.table, record));
         let after = |last: &i64| log.first_existing(last.saturating_add(1), next);
-        std::iter::successors(after(&last), after).find(is_intact)
+        deleted_later.map(|(offset, _)| offset).chain(std::iter::successors(after(&last), after)).find(is_intact)
     }
 }
