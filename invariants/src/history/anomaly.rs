@@ -99,6 +99,7 @@ pub(crate) enum Anomaly {
     },
     DeletedRead,
     CommitRegression,
+    AbortedCommit,
     CommittedTooFar,
     DoubleOwnership,
 }
@@ -129,6 +130,7 @@ impl Anomaly {
             Anomaly::StaleRead { .. } => "stale-read",
             Anomaly::DeletedRead => "deleted-read",
             Anomaly::CommitRegression => "commit-regression",
+            Anomaly::AbortedCommit => "aborted-commit",
             Anomaly::CommittedTooFar => "committed-too-far",
             Anomaly::DoubleOwnership => "double-ownership",
         }
@@ -155,7 +157,7 @@ impl Anomaly {
             Anomaly::RealtimeOrder => &REAL_TIME,
             Anomaly::StaleRead { .. } => &ENDS,
             Anomaly::DeletedRead => &DELETED,
-            Anomaly::CommitRegression | Anomaly::CommittedTooFar => &COMMITS,
+            Anomaly::CommitRegression | Anomaly::AbortedCommit | Anomaly::CommittedTooFar => &COMMITS,
             Anomaly::DoubleOwnership => &OWNER,
         }
     }
@@ -253,6 +255,7 @@ impl Terms {
             | Anomaly::IntNonmonotonicPoll
             | Anomaly::RealtimeOrder
             | Anomaly::DeletedRead
+            | Anomaly::AbortedCommit
             | Anomaly::CommitRegression => self.may_vanish(),
             // A `read_uncommitted` consumer sees aborted results.
             Anomaly::ResultTwice | Anomaly::ResultMissing => !self.read_committed || self.may_vanish(),

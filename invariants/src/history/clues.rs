@@ -42,7 +42,7 @@ impl Sighting {
                     committed: seen,
                 }
             }
-            (Anomaly::CommitRegression, _, Action::Committed(offsets)) => {
+            (Anomaly::CommitRegression | Anomaly::AbortedCommit, _, Action::Committed(offsets)) => {
                 Clue::CommittedOffset { group: offsets.group.to_string(), key, seen }
             }
             (Anomaly::ResultTwice, ..) => {

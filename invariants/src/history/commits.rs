@@ -3,7 +3,10 @@
 //! `commit-regression`: an offset lookup after an acknowledged commit returns a lower offset or none, and no concurrent
 //! or later commit has that value. Each group and key is a register whose value may rise or fall. An `info` commit may
 //! take effect at any time, a `fail` commit never. An offset without a commit in the history is no violation by itself,
-//! because clients auto-commit. A key missing from a response may not have been requested.
+//! because clients auto-commit. A key missing from a response may not have been requested. A lookup that returns the
+//! offset of an `info` commit counts as its acknowledgement.
+//!
+//! `aborted-commit`: after an acknowledged commit, a lookup returns an offset that only a `fail` commit has.
 
 use evidence::Outcome;
 use evidence::history::{Detail, Kind};
@@ -17,8 +20,11 @@ use crate::ledger::Subject;
 struct Register {
     commits: Vec<Commit>,
     answers: Vec<Answer>,
+    /// By offset: the first commit that has failed.
+    failed: SortedMap<i64, Commit>,
 }
 
+#[derive(Clone, Copy)]
 struct Commit {
     offset: i64,
     begins: u64,
@@ -56,6 +62,9 @@ fn registers(case: &Case<'_>) -> SortedMap<(u32, u32), Register> {
                 (Kind::Commit, Outcome::Info | Outcome::Invoke, _) => {
                     register.commits.push(Commit { offset, begins, ends: u64::MAX, operation });
                 }
+                (Kind::Commit, Outcome::Fail, Some(ends)) => {
+                    register.failed.entry(offset).or_insert(Commit { offset, begins, ends, operation });
+                }
                 (Kind::Committed, Outcome::Ok, Some(ends)) => {
                     register.answers.push(Answer { offset, begins, ends, operation });
                 }
@@ -67,7 +76,7 @@ fn registers(case: &Case<'_>) -> SortedMap<(u32, u32), Register> {
 }
 
 fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
-    let Register { mut commits, mut answers } = register;
+    let Register { mut commits, mut answers, failed } = register;
     // By offset: the start time of each commit, and the latest end time of the commits started by then.
     let mut by_offset: SortedMap<i64, Vec<(u64, u64)>> = SortedMap::new();
     commits.sort_by_key(|commit| commit.begins);
@@ -76,6 +85,7 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
         let until = list.last().map_or(0, |&(_, until)| until).max(commit.ends);
         list.push((commit.begins, until));
     }
+    commits.extend(confirmed(&commits, &answers));
     let mut offsets: Vec<i64> = by_offset.keys().copied().collect();
     offsets.dedup();
     let mut latest = Latest { tree: vec![None; offsets.len() + 1] };
@@ -90,12 +100,17 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
         let higher = offsets.len() - offsets.partition_point(|offset| *offset <= answer.offset);
         let any = latest.most(offsets.len());
         case.judged(&COMMITS, u64::from(any.is_some()));
-        let Some((begins, by, offset)) = latest.most(higher) else { continue };
         // The latest end of a commit that could explain the returned offset.
         let until = by_offset.get(&answer.offset).and_then(|list| {
             let begun = list.partition_point(|&(begins, _)| begins <= answer.ends);
             begun.checked_sub(1).map(|last| list[last].1)
         });
+        let aborted = failed.get(&answer.offset).filter(|commit| commit.begins <= answer.ends);
+        if let (Some(commit), Some(_), None) = (aborted, any, until) {
+            report_aborted(case, (group, key), commit, answer);
+            continue;
+        }
+        let Some((begins, by, offset)) = latest.most(higher) else { continue };
         if until.is_some_and(|until| begins <= until) {
             continue;
         }
@@ -108,6 +123,28 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
             (case.lines([by, answer.operation]), why)
         });
     }
+}
+
+/// The commits in doubt that a lookup has returned, as if that had acknowledged them. `commits` are sorted by start.
+fn confirmed(commits: &[Commit], answers: &[Answer]) -> Vec<Commit> {
+    // Any commit of that offset may be the one, so the earliest is taken.
+    let mut first: SortedMap<i64, &Commit> = SortedMap::new();
+    commits.iter().for_each(|commit| _ = first.entry(commit.offset).or_insert(commit));
+    let confirm = |answer: &Answer| {
+        let commit = first.get(&answer.offset).filter(|one| one.ends == u64::MAX && one.begins <= answer.ends)?;
+        Some(Commit { ends: answer.ends, ..**commit })
+    };
+    answers.iter().filter_map(confirm).collect()
+}
+
+fn report_aborted(case: &mut Case<'_>, (group, key): (u32, u32), commit: &Commit, answer: &Answer) {
+    let operations = [commit.operation, answer.operation];
+    let subject = Subject { operations: &operations, group: Some(group), ..Subject::default() };
+    case.find_in(Anomaly::AbortedCommit, key, subject, |case| {
+        let (group, key, offset) = (case.table.groups.get(group), case.key(key), answer.offset);
+        let why = format!("a lookup returned offset {offset} of {key} for group {group}, although its commit failed");
+        (case.lines(operations), why)
+    });
 }
 
 /// A Fenwick tree of maxima over completed commits, highest offset first. Finds the latest start time in a prefix.

@@ -144,7 +144,9 @@ impl<'a> Ledger<'a> {
                     is_served.then_some((Excuse::DeposedLeader, during.start))
                 })
             }
-            Anomaly::CommitRegression => self.lost_offsets(self.table.groups.get(group?), &during),
+            Anomaly::CommitRegression | Anomaly::AbortedCommit => {
+                self.lost_offsets(self.table.groups.get(group?), &during)
+            }
             Anomaly::DoubleOwnership => {
                 let group = group?;
                 // A member reports its assignment when it next polls.
