@@ -70,10 +70,10 @@ pub(crate) fn missed_by_consumers(expect: &Expect, records: impl FnOnce() -> Rec
     if (unread_at_most, read_again_at_most, out_of_order_at_most) == (None, None, None) {
         return Vec::new();
     }
-    let Records { unread, read_again, out_of_order, .. } = records();
+    let Records { unread, read_again, written_twice, out_of_order, .. } = records();
     let bounds = [
         (unread.len() as u64, unread_at_most, "acknowledged records reached no consumer"),
-        (read_again.len() as u64, read_again_at_most, "records were read more than once"),
+        (read_again.union(&written_twice).count() as u64, read_again_at_most, "records were read more than once"),
         (out_of_order.len() as u64, out_of_order_at_most, "records were read out of order"),
     ];
     let missed = bounds.into_iter().filter_map(|(count, most, what)| Some((count, most?, what)));
@@ -220,6 +220,13 @@ mod tests {
         assert_eq!(missed_with(None, None), Vec::<String>::new());
         assert_eq!(missed_with(Some(2), Some(0)), ["1 records were read out of order (expected: at most 0)"]);
         assert_eq!(missed_with(Some(1), None), ["2 acknowledged records reached no consumer (expected: at most 1)"]);
+    }
+
+    #[test]
+    fn a_record_counts_as_read_again_from_another_offset_too() {
+        let records = || Records { read_again: [1, 2].into(), written_twice: [2, 3].into(), ..Records::default() };
+        let missed = missed_by_consumers(&Expect { read_again_at_most: Some(2), ..Expect::default() }, records);
+        assert_eq!(missed, ["3 records were read more than once (expected: at most 2)"]);
     }
 
     #[test]
