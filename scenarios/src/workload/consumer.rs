@@ -170,7 +170,9 @@ impl Kind for Consumer {
                     "name its `group`, or leave `protocol` out",
                 );
             }
-            if own != of_group && ![own, of_group].contains(&GroupProtocol::Consumer) {
+            let members = scenario.consumers.iter().filter(|other| other.group == self.group);
+            let mut others = members.map(|other| other.protocol.unwrap_or(of_group));
+            if others.any(|other| own != other && ![own, other].contains(&GroupProtocol::Consumer)) {
                 let help = "use one of the two for the whole group; `consumer` can be mixed with either";
                 return wrong(here("protocol"), "`classic` and `cooperative` members have no assignor in common", help);
             }
