@@ -70,10 +70,10 @@ impl<'a> Tracer<'a> {
     pub(super) fn truncation(&mut self, entry: &Entry, id: PartitionId, to: Offset) -> Option<()> {
         let leader =
             find!(self.before(entry.index).iter().rev(), Event::BecameLeader { partition, .. } if partition == id);
-        self.link(
-            find!(leader.into_iter(), Event::BecameLeader { log_end, .. } if log_end <= to)?,
-            "the leader lacks those records",
-        )
+        let leader = find!(leader.into_iter(), Event::BecameLeader { log_end, .. } if log_end <= to)?;
+        // The leader has those that were written after its election.
+        leaders_append(self.before(entry.index), id, to).filter(|written| written.index < leader.index)?;
+        self.link(leader, "the leader lacks those records")
     }
 
     pub(super) fn compaction(&mut self, entry: &'a Entry, id: PartitionId) -> Option<()> {
