@@ -7,6 +7,7 @@ use std::fmt;
 use evidence::internal::Note;
 use evidence::{Excuse, History, What};
 use invariants::Outcome;
+use model::Event;
 use model::sorted::SortedSet;
 use scenarios::Reach;
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,6 @@ use crate::service::Service;
 /// After one of these, a replica had to take over or to recover.
 const TESTS_OF_DURABILITY: &[Reach] = &[
     Reach::LeaderChanged,
-    Reach::LogRecovered,
     Reach::PartitionOffline,
     Reach::DiskWiped,
     Reach::BitRotted,
@@ -130,7 +130,7 @@ pub struct Untested {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Conclusion {
-    /// The worst for writers and the worst for readers, a sentence each.
+    /// The worst for writers, the worst for readers and the first violation, a sentence each.
     pub summary: String,
     /// The worst first. Of several runs, only the largest of each kind.
     pub harms: Vec<Harm>,
@@ -203,7 +203,10 @@ impl Conclusion {
         let mut conclusion = Conclusion { summary: String::new(), harms, untested, survival };
         let worst_of = |readers| conclusion.harms.iter().position(|harm| harm.kind.is_of_readers() == readers);
         let mut worst: Vec<usize> = [false, true].into_iter().filter_map(worst_of).collect();
+        // A loss comes first even if it is allowed, and must not hide why the run failed.
+        worst.extend(conclusion.harms.iter().position(|harm| harm.kind == HarmKind::Violated));
         worst.sort_unstable();
+        worst.dedup();
         let survival = conclusion.worst().is_none().then(|| conclusion.survival.clone());
         let sentences = worst.into_iter().map(|place| sentence(&conclusion.harms[place].to_string()));
         conclusion.summary = survival.into_iter().chain(sentences).collect::<Vec<_>>().join(" ");
@@ -286,6 +289,9 @@ fn survival(run: &Run) -> String {
         _ if run.excuses().contains(&Excuse::LateEndTxn) => {
             "A late EndTxn or marker decided the next transaction, which ended the run. Records may be lost too.".into()
         }
+        _ if run.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Broken) => {
+            "An invariant was violated.".into()
+        }
         _ => "No invariant was violated.".into(),
     }
 }
@@ -297,13 +303,19 @@ fn untested(run: &Run, history: &History, service: &Service) -> Vec<Untested> {
     }
     let has_any = |events: &[Reach]| events.iter().any(|event| run.reached.contains(event));
     let has_fault = run.entries.iter().any(|entry| matches!(entry.what, What::FaultBegan { .. }));
+    // `Reach::LogRecovered` includes new logs, such as those of the offsets topic.
+    let has_recovery = run.entries.iter().any(|entry| {
+        let What::Witnessed(Event::Recovered { log_end, cut_bytes, .. }) = entry.what else { return false };
+        0 < log_end.0 || 0 < cut_bytes
+    });
+    let tests_durability = has_recovery || has_any(TESTS_OF_DURABILITY);
     let has_retry = history.notes().iter().any(|note| matches!(note, Note::Retry { .. }));
     // A pipeline that starts again repeats its work.
     let has_retry = has_retry || !run.scenario.pipelines.is_empty() && !service.rebalances.is_empty();
     let reason = |is_tested: bool, why| (!is_tested).then_some(if has_fault { why } else { "there was no fault" });
     let of_losses = match run.stats.acknowledged {
         0 => Some("no record was acknowledged"),
-        _ => reason(has_any(TESTS_OF_DURABILITY), "no leader changed"),
+        _ => reason(tests_durability, "no leader changed"),
     };
     let of_readers = match service.groups.is_empty() {
         true => Some("there is no consumer"),
@@ -312,7 +324,7 @@ fn untested(run: &Run, history: &History, service: &Service) -> Vec<Untested> {
     let all = [
         (HarmKind::Lost, of_losses),
         (HarmKind::Duplicated, reason(has_retry || has_any(&[Reach::ProducerRetried]), "no send was retried")),
-        (HarmKind::WithoutWrites, reason(has_fault || has_any(TESTS_OF_DURABILITY), "")),
+        (HarmKind::WithoutWrites, reason(has_fault || tests_durability, "")),
         (HarmKind::Skipped, of_readers),
     ];
     all.into_iter().filter_map(|(kind, why)| Some(Untested { kind, why: why?.into() })).collect()

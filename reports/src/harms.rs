@@ -34,7 +34,9 @@ pub(crate) fn harms(
         let key = Key::from(most.key.as_str());
         let cause = match &most.stopped_producer {
             Some(producer) => Disturbance::stop_of(run, producer, most.first),
-            None => Disturbance::before(run, Victim::Writers(&key), &(most.first..most.first)).filter(|_| !is_refused),
+            None if is_refused => None,
+            None => Disturbance::during(run, Victim::Writers(&key), &(most.first_sent..most.first))
+                .or_else(|| Disturbance::before(run, Victim::Writers(&key), &(most.first..most.first))),
         };
         let (after, mostly) = (Disturbance::after(cause.as_ref()), if amount == most.records { "" } else { "mostly " });
         let what = format!("producers gave up {}{after}, {mostly}with \"{}\"", counted(amount), most.error);
@@ -85,6 +87,7 @@ fn skipped<'a>(run: &'a Run, service: &'a Service, name: &'a str, reading: &'a R
             Skip::ResetToLatest => {
                 "it had no valid position there, and auto.offset.reset=latest starts at the end".into()
             }
+            Skip::NeverAssigned => "it chose its partitions itself, and left out one with records".into(),
             Skip::StartedLater => format!("it started or resumed after {them}"),
             Skip::StoppedEarlier if run.reached.contains(&Reach::AckedRecordLost) => {
                 format!("it stopped before it got to {them}, or a loss had left its position beyond {them}")

@@ -55,6 +55,9 @@ fn sentence(Entry { node, what, .. }: &Entry) -> Option<String> {
     let why = match excuse {
         Excuse::LastCopySpared => "it had the last intact copy of a log",
         Excuse::VoterDiskSpared => "the quorum needed its votes",
+        Excuse::StartDelayed => {
+            return Some(format!("{node} stayed down until it could no longer be elected with its damage ({excuse})"));
+        }
         _ => return None,
     };
     Some(format!("a fault spared data of {node}: {why} ({excuse})"))

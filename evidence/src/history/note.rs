@@ -68,6 +68,8 @@ pub enum Note {
     Unprocessed { client: String, key: String, offsets: Vec<i64>, values: Vec<Option<i64>> },
     /// The client's process did not run in these periods.
     Paused { client: String, periods: Vec<Range<Time>> },
+    /// The simulator kept this reader from reading while it inspected the cluster. Its figures leave that time out.
+    Held { client: String, period: Range<Time> },
     /// No heartbeat of this member succeeded in this period, so its group may have removed it, although it polled.
     CutOff { client: String, period: Range<Time> },
     /// The counts of a topic that is left out of the history because it was deleted.

@@ -61,6 +61,9 @@ pub struct Failure {
     pub records: u64,
     #[serde(skip)]
     pub first: Time,
+    /// When the send of the first began.
+    #[serde(skip)]
+    pub first_sent: Time,
     /// The partition of the first.
     #[serde(skip)]
     pub key: String,
@@ -314,6 +317,7 @@ impl<'a> Counter<'a> {
                 error: error.into(),
                 records: 0,
                 first,
+                first_sent: row.asked.time.unwrap_or_default(),
                 key: self.table.keys.get(self.table.records.key(sent.record)).into(),
                 stopped_producer: self.ledger.client(row).name.filter(|_| row.told.is_none()).map(String::from),
             };

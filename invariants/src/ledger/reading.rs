@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use evidence::history::Kind;
+use evidence::history::{Detail, Kind};
 use evidence::internal::Note;
 use evidence::{Isolation, Outcome, Table};
 use model::Time;
@@ -49,6 +49,8 @@ pub enum Skip {
     ResetToLatest,
     StartedLater,
     StoppedEarlier,
+    /// It chose its partitions itself, and never this one.
+    NeverAssigned,
 }
 
 /// A period in which a record was waiting, and the reader got nothing new from its partition.
@@ -83,6 +85,8 @@ pub(super) struct Reader<'a> {
     pub(super) topics: SortedSet<&'a str>,
     resets_to_latest: bool,
     starts_at_latest: bool,
+    /// When the simulator kept its members from reading.
+    held: Option<Range<Time>>,
 }
 
 impl<'a> Reader<'a> {
@@ -96,6 +100,14 @@ impl<'a> Reader<'a> {
                 reader.topics.extend(topics.iter().map(String::as_str));
                 reader.resets_to_latest |= resets_to_latest;
                 reader.starts_at_latest |= starts_at_latest;
+            }
+        }
+        for note in &table.notes {
+            if let Note::Held { client, period } = note
+                && let Some(reader) = readers.values_mut().find(|reader| reader.has(Some(client)))
+            {
+                let held = reader.held.get_or_insert(period.clone());
+                *held = held.start.min(period.start)..held.end.max(period.end);
             }
         }
         readers.into_values()
@@ -187,16 +199,23 @@ impl Counter<'_> {
             }
         }
         let partitions = || written.iter().filter(|records| reader.topics.contains(self.topic(records[0].record)));
+        let assigned = self.chosen_keys(reader);
+        let is_assigned = |records: &[Written]| {
+            assigned.as_ref().is_none_or(|keys| keys.contains(&self.table.records.key(records[0].record)))
+        };
         let reads = Reads { deliveries: &deliveries, first: &first_reads, polling: polling.as_ref() };
-        partitions().for_each(|records| self.count_missed(reader, records, &reads, &mut reading));
+        partitions().for_each(|records| self.count_missed(reader, records, is_assigned(records), &reads, &mut reading));
 
         let Some(polling) = polling else { return reading };
         let (from, mut delays) = (started.unwrap_or(polling.start), Delays::default());
+        delays.held = reader.held.clone().unwrap_or_default();
         let is_due = |one: &Written| {
             let is_read = first_reads[one.record as usize].is_some();
             self.is_workload[one.record as usize] && (is_read || !reader.starts_after(one, &polling))
         };
-        partitions().for_each(|records| delays.add(records, &first_reads, from..polling.end, &is_due));
+        partitions()
+            .filter(|records| is_assigned(records))
+            .for_each(|records| delays.add(records, &first_reads, from..polling.end, &is_due));
         delays.latencies.sort_unstable();
         delays.lag.sort_unstable();
         let lags = delays.lag.iter().scan(0, |lag, (_, change)| {
@@ -209,6 +228,22 @@ impl Counter<'_> {
             peak_lag: Some(lags.max().unwrap_or(0).unsigned_abs()),
             ..reading
         }
+    }
+
+    /// All partitions that the reader has assigned to itself or read. None if it subscribes, or assigns nothing.
+    fn chosen_keys(&self, reader: &Reader<'_>) -> Option<SortedSet<u32>> {
+        let (mut chosen, mut assigns) = (SortedSet::new(), false);
+        for row in self.table.rows().iter().filter(|row| reader.has(self.ledger.client(row).name)) {
+            match (row.kind, self.table.detail(row)) {
+                (Kind::Subscribe | Kind::Assigned, _) => return None,
+                (Kind::Assign, Some(Detail::Keys(keys))) => {
+                    assigns = true;
+                    chosen.extend(keys.iter().copied());
+                }
+                _ => chosen.extend(self.table.lists(row).map(|(key, _)| key)),
+            }
+        }
+        assigns.then_some(chosen)
     }
 
     fn unprocessed(&self, reader: &Reader<'_>, mut deliveries: Vec<u32>) -> u64 {
@@ -231,6 +266,7 @@ impl Counter<'_> {
         &self,
         reader: &Reader<'_>,
         records: &[Written],
+        is_assigned: bool,
         &Reads { deliveries, first: first_reads, polling }: &Reads<'_>,
         reading: &mut Reading,
     ) {
@@ -252,6 +288,7 @@ impl Counter<'_> {
                 let passed = next_read.and_then(|next| first_reads[next.record as usize]);
                 let start = passed.and_then(|at| self.ledger.traced_start(key, at)).unwrap_or(log.start);
                 let reason = match one.offset {
+                    _ if !is_assigned => Skip::NeverAssigned,
                     Some(offset) if read_offsets.contains(&offset) => Skip::OffsetReused,
                     _ if polling.is_some_and(|polling| polling.end < one.sent) => Skip::StoppedEarlier,
                     _ if polling.is_some_and(|polling| reader.starts_after(one, polling)) => {
@@ -289,6 +326,8 @@ impl Counter<'_> {
 
 #[derive(Default)]
 struct Delays {
+    /// This time does not count.
+    held: Range<Time>,
     /// The longest time without reads, and the record that was waiting.
     longest: Option<(Range<Time>, u32)>,
     latencies: Vec<Duration>,
@@ -297,6 +336,12 @@ struct Delays {
 }
 
 impl Delays {
+    /// `period`, shortened by the time in which the reader was held.
+    fn unheld(&self, period: Range<Time>) -> Range<Time> {
+        let overlap = period.end.min(self.held.end).0.saturating_sub(period.start.max(self.held.start).0);
+        period.start..Time(period.end.0 - overlap)
+    }
+
     /// Adds the records of one partition that were waiting in `period`.
     fn add(
         &mut self,
@@ -318,12 +363,12 @@ impl Delays {
             }
             let sent = one.sent.max(period.start);
             let previous = reads.range(..passed).next_back().copied().unwrap_or_default();
-            let waiting = sent.max(previous)..passed;
+            let waiting = self.unheld(sent.max(previous)..passed);
             let length = |period: &Range<Time>| period.end.since(period.start);
             if self.longest.as_ref().is_none_or(|(longest, _)| length(longest) < length(&waiting)) {
                 self.longest = Some((waiting, one.record));
             }
-            self.latencies.extend(read_at(one).map(|at| at.since(sent)));
+            self.latencies.extend(read_at(one).map(|at| length(&self.unheld(sent..at))));
             if let Some(acknowledged) = one.acknowledged.filter(|at| *at < passed && !one.is_lost) {
                 self.lag.extend([(acknowledged, 1), (passed, -1)]);
             }

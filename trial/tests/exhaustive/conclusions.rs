@@ -378,3 +378,42 @@ fn an_election_does_not_lose_records_that_were_deleted_before() {
         run(include_str!("found/deleted-before-an-election.toml").split_once('\n').unwrap().1, 1);
     assert_eq!(Conclusion::of(&run, &history).amount(HarmKind::Lost), 0);
 }
+
+#[test]
+fn a_pipeline_has_no_outage_while_the_simulator_holds_it() {
+    let text = "topics = [{ name = 'a', partitions = 3 }, { name = 'b' }]\nproducers = [{ topic = 'a', for = '10s' }]
+        pipelines = [{ name = 'p', from = 'a', to = 'b' }]";
+    assert_eq!(conclusion(text).amount(HarmKind::WithoutReads), 0);
+}
+
+#[test]
+fn a_consumer_does_not_wait_for_a_partition_that_it_has_not_chosen() {
+    let text = format!(
+        "{ORDERS}consumers = [{{ topics = ['a'] }}]
+        changes = [{{ at = '3s', add_partitions = {{ topic = 'a', to = 4 }} }}]"
+    );
+    assert_says(&text, &["Consumer 1 never read", "it chose its partitions itself"]);
+    assert_eq!(conclusion(&text).amount(HarmKind::WithoutReads), 0);
+}
+
+#[test]
+fn a_failed_send_is_attributed_to_the_fault_at_its_start() {
+    let text = "topics = [{ name = 'a', partitions = 2 }]\nproducers = [{ topic = 'a', rate = '40/s', for = '25s' }]
+        faults = [
+            { at = '8s', partition = { split = 'producer 1' }, for = '15s' },
+            { at = '15s', bit_rot = { of = 'leader of a/0', topic = 'a', sectors = 3 } },
+        ]";
+    assert_says(text, &["Producers gave up", "after the fault \"partition of producer 1"]);
+}
+
+#[test]
+fn the_creation_of_the_offsets_topic_is_no_test_of_durability() {
+    let untested = conclusion(&format!("{ORDERS}consumers = [{{ topics = ['a'], group = 'g' }}]")).untested;
+    assert!(untested.iter().any(|one| one.kind == HarmKind::Lost), "{untested:?}");
+}
+
+#[test]
+fn members_may_all_have_another_protocol_than_their_group() {
+    let text = format!("{ORDERS}consumers = [{{ topics = ['a'], group = 'g', count = 2, protocol = 'cooperative' }}]");
+    assert_says(&text, &["acknowledged records survived"]);
+}

@@ -244,3 +244,36 @@ fn a_scenario_of_the_user_is_not_lost_to_the_output() {
     assert_eq!(runner::files::read_file(&small.join("scenario.toml.orig")).unwrap(), b"# mine");
     assert!(!small.join("scenario.toml.orig.orig").exists());
 }
+
+const ISOLATED_LEADER: &str = "title = 'T'
+    topics = [{ name = 'orders', partitions = 2 }]
+    producers = [{ topic = 'orders', rate = '40/s', for = '25s', acks = '1' }]
+    consumers = [{ topics = ['orders'], group = 'g', count = 2 }, { topics = ['orders'] }]
+    faults = [{ at = '4s', partition = { split = 'leader of orders/0' }, for = '15s' }]";
+
+#[test]
+fn an_allowed_loss_does_not_hide_a_violation_in_the_summary() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("split.toml"), ISOLATED_LEADER).unwrap();
+    let run = json(folder.path(), "run split.toml --seed 1 --plant serve-uncommitted", 1).to_string();
+    assert!(run.contains("acks=1 allows that. Violated: ") && !run.contains("No invariant was violated"), "{run}");
+}
+
+#[test]
+fn why_does_not_blame_a_leader_for_records_that_were_written_after_its_election() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("split.toml"), ISOLATED_LEADER).unwrap();
+    let seed = first_failing_seed(folder.path(), "split.toml", "truncate-to-high-watermark");
+    let chain = json(folder.path(), &format!("why runs/split-{seed} --no-forks"), 0)["chain"].to_string();
+    assert!(chain.contains("truncates") && !chain.contains("the leader lacks"), "{chain}");
+}
+
+#[test]
+fn the_summary_says_that_a_wiped_broker_was_kept_down() {
+    let folder = tempfile::tempdir().unwrap();
+    let (without_faults, _) = ISOLATED_LEADER.split_once("faults").unwrap();
+    let fault = "faults = [{ at = '8s', wiped_disk = { of = 'leader of orders/0' }, for = '100ms' }]";
+    std::fs::write(folder.path().join("wipe.toml"), format!("{without_faults}{fault}")).unwrap();
+    let (out, _) = trial(folder.path(), "run wipe.toml --seed 1", 0);
+    assert!(out.contains("stayed down until it could no longer be elected"), "{out}");
+}

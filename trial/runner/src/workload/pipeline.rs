@@ -81,6 +81,7 @@ impl Kind for Pipelines {
                 context: starter.context.clone(),
                 plan: plan.clone(),
                 sends_singly: false,
+                rests_since: None,
                 needs_keys: scenarios::internal::topics_with(starter.scenario, "cleanup.policy", "compact")
                     .contains(&plan.to),
                 id: transactional_id(&plan.name, shared.ids),
@@ -130,6 +131,7 @@ struct PipelineTask {
     needs_keys: bool,
     /// A batch was too large. Kafka's producer would split it.
     sends_singly: bool,
+    rests_since: Option<Time>,
     id: String,
     from: Time,
     /// When it dies for good. None: it lives until all is processed.
@@ -247,7 +249,7 @@ impl PipelineTask {
     }
 
     /// Writes results before it commits offsets. After a crash in between, the successor repeats the work.
-    async fn run_without<H: ClientHost>(self, host: H, mut member: Member<H>) -> Result<(), String> {
+    async fn run_without<H: ClientHost>(mut self, host: H, mut member: Member<H>) -> Result<(), String> {
         let mut config = ProducerConfig::new(self.context.client(&host));
         (config.linger, config.idempotent) = (Duration::ZERO, true);
         let producer = Producer::new(host.clone(), config);
@@ -287,8 +289,13 @@ impl PipelineTask {
     }
 
     /// After the run it stands still until it is told where its topic ends: the cluster is looked at meanwhile.
-    fn rest_after_work<H: ClientHost>(&self, host: &H, consumer: &mut GroupConsumer<H>) {
+    fn rest_after_work<H: ClientHost>(&mut self, host: &H, consumer: &mut GroupConsumer<H>) {
         let rests = self.workload_ends <= host.world_time() && self.ends.borrow().is_none();
+        if rests {
+            self.rests_since.get_or_insert(host.world_time());
+        } else if let Some(since) = self.rests_since.take() {
+            self.context.recorder.note(Note::Held { client: host.name().into(), period: since..host.world_time() });
+        }
         let has: Vec<TopicPartition> = consumer.assignment().cloned().collect();
         for partition in &has {
             if rests {
