@@ -264,8 +264,8 @@ fn why_does_not_blame_a_leader_for_records_that_were_written_after_its_election(
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("split.toml"), ISOLATED_LEADER).unwrap();
     let seed = first_failing_seed(folder.path(), "split.toml", "truncate-to-high-watermark");
-    let chain = json(folder.path(), &format!("why runs/split-{seed} --no-forks"), 0)["chain"].to_string();
-    assert!(chain.contains("truncates") && !chain.contains("the leader lacks"), "{chain}");
+    let why = json(folder.path(), &format!("why runs/split-{seed} --no-forks"), 0);
+    assert!(why["title"] == "truncation keeps committed records" && why["cause"] == why["failed_at"], "{why}");
 }
 
 #[test]
