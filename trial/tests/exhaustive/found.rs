@@ -649,3 +649,8 @@ fn a_log_with_untraced_batches_replaces_those_of_a_later_epoch() {
 fn producer_state_may_lack_a_batch_that_only_the_object_store_has() {
     assert_passes(include_str!("found/last-local-copy-of-an-uploaded-batch-is-damaged.toml"));
 }
+
+#[test]
+fn a_follower_may_refuse_an_offset_whose_upload_it_does_not_know() {
+    assert_passes(include_str!("found/follower-drops-its-copy-before-it-learns-of-the-upload.toml"));
+}

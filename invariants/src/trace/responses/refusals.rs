@@ -33,6 +33,17 @@ impl Exchange<'_> {
         let has_cause = match (error, self.request.kind) {
             _ if self.required_error() == Some(error) => true,
             (_, EdgeKind::Produce(stamp)) if self.explains_refusal(stamp, error) => true,
+            // A follower may have dropped its copy before its metadata shows the upload. Clients then ask the leader.
+            ("OffsetOutOfRange", EdgeKind::Fetch(offset))
+                if !before.role.is_leader
+                    && self
+                        .replica
+                        .remote
+                        .as_ref()
+                        .is_some_and(|own| (own.end..self.replica.start).contains(&offset)) =>
+            {
+                true
+            }
             ("OffsetOutOfRange", EdgeKind::Fetch(offset)) => offset < *self.log_starts().end() || before.end < offset,
             ("OffsetNotAvailable", EdgeKind::Fetch(offset)) => !before.role.is_leader && before.high_watermark < offset,
             // One of them has a leader refuse any ListOffsets request.
