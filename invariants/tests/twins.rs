@@ -33,6 +33,7 @@ const ANOMALIES: &[(&str, Gravity)] = &[
     ("stale-read", Gravity::Broken),
     ("deleted-read", Gravity::Broken),
     ("commit-regression", Gravity::Broken),
+    ("aborted-commit", Gravity::Broken),
     ("committed-too-far", Gravity::Informational),
     ("double-ownership", Gravity::Broken),
 ];

@@ -453,13 +453,20 @@ pub(crate) fn write_commits(turns: &[Turn]) -> String {
     text
 }
 
-/// Answers below a commit that was over before they were asked for, and that no other commit explains.
+/// Answers below a commit that was over before they were asked for, and that no other commit explains. A commit in
+/// doubt is over once a lookup has returned its offset, unless an earlier commit has that offset too.
 pub(crate) fn regressions(turns: &[Turn]) -> usize {
     let commits = || turns.iter().filter(|turn| turn.is_commit);
     let answers = turns.iter().filter(|turn| !turn.is_commit && turn.is_sure);
     answers
         .filter(|answer| {
-            let mut over = commits().filter(|commit| commit.is_sure && commit.ends < answer.begins);
+            let was_returned = |commit: &Turn| {
+                let mut earlier = turns.iter().filter(|one| !one.is_commit && one.is_sure && one.ends < answer.begins);
+                earlier.any(|one| one.offset == commit.offset && commit.begins <= one.ends)
+                    && !commits().any(|other| other.offset == commit.offset && other.begins < commit.begins)
+            };
+            let mut over = commits()
+                .filter(|commit| if commit.is_sure { commit.ends < answer.begins } else { was_returned(commit) });
             over.any(|over| {
                 answer.offset < over.offset
                     && !commits().any(|other| {
