@@ -251,18 +251,23 @@ const ISOLATED_LEADER: &str = "title = 'T'
     consumers = [{ topics = ['orders'], group = 'g', count = 2 }, { topics = ['orders'] }]
     faults = [{ at = '4s', partition = { split = 'leader of orders/0' }, for = '15s' }]";
 
+#[allow(clippy::disallowed_methods, reason = "a test writes the input of a command")]
+fn folder_with(name: &str, scenario: &str) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join(name), scenario).unwrap();
+    folder
+}
+
 #[test]
 fn an_allowed_loss_does_not_hide_a_violation_in_the_summary() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("split.toml"), ISOLATED_LEADER).unwrap();
+    let folder = folder_with("split.toml", ISOLATED_LEADER);
     let run = json(folder.path(), "run split.toml --seed 1 --plant serve-uncommitted", 1).to_string();
     assert!(run.contains("acks=1 allows that. Violated: ") && !run.contains("No invariant was violated"), "{run}");
 }
 
 #[test]
 fn why_does_not_blame_a_leader_for_records_that_were_written_after_its_election() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("split.toml"), ISOLATED_LEADER).unwrap();
+    let folder = folder_with("split.toml", ISOLATED_LEADER);
     let seed = first_failing_seed(folder.path(), "split.toml", "truncate-to-high-watermark");
     let why = json(folder.path(), &format!("why runs/split-{seed} --no-forks"), 0);
     assert!(why["title"] == "truncation keeps committed records" && why["cause"] == why["failed_at"], "{why}");
@@ -270,10 +275,9 @@ fn why_does_not_blame_a_leader_for_records_that_were_written_after_its_election(
 
 #[test]
 fn the_summary_says_that_a_wiped_broker_was_kept_down() {
-    let folder = tempfile::tempdir().unwrap();
     let (without_faults, _) = ISOLATED_LEADER.split_once("faults").unwrap();
     let fault = "faults = [{ at = '8s', wiped_disk = { of = 'leader of orders/0' }, for = '100ms' }]";
-    std::fs::write(folder.path().join("wipe.toml"), format!("{without_faults}{fault}")).unwrap();
+    let folder = folder_with("wipe.toml", &format!("{without_faults}{fault}"));
     let (out, _) = trial(folder.path(), "run wipe.toml --seed 1", 0);
     assert!(out.contains("stayed down until it could no longer be elected"), "{out}");
 }
