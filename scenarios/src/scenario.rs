@@ -6,8 +6,8 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::change::Change;
-use crate::cluster::{Cluster, Topic};
+use crate::change::{Change, ChangeKind};
+use crate::cluster::{Cluster, RELEASE, Topic};
 use crate::expect::{Claims, Expect};
 use crate::fault::{Fault, FaultKind, OperatorFault};
 use crate::group::Group;
@@ -189,6 +189,12 @@ impl Scenario {
     pub fn topic(&self, name: &str) -> Option<&Topic> {
         self.topics.iter().find(|topic| topic.name == name)
     }
+}
+
+/// True if some node runs at a `metadata.version` that may have no transactions.
+pub(crate) fn has_earlier_release(scenario: &Scenario) -> bool {
+    let changes_level = |change: &Change| matches!(change.kind, ChangeKind::UpdateFeatures(_));
+    scenario.cluster.config.contains_key(RELEASE) || scenario.changes.iter().any(changes_level)
 }
 
 impl Expect {

@@ -2,7 +2,7 @@
 
 use super::{Checked, wrong};
 
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, has_earlier_release};
 use crate::security::{Security, SecurityAction};
 
 const GUESTS_MAX: usize = 16;
@@ -10,7 +10,7 @@ const GUESTS_MAX: usize = 16;
 const SESSION_MIN: std::time::Duration = std::time::Duration::from_secs(1);
 
 pub(super) fn check(scenario: &Scenario, security: &Security) -> Checked {
-    if scenario.operator_faults().next().is_some() || crate::random::has_earlier_release(scenario) {
+    if scenario.operator_faults().next().is_some() || has_earlier_release(scenario) {
         let message = "`security` cannot be combined with the operator's faults or with earlier releases";
         return wrong(path!["security"], message, "use two scenarios");
     }

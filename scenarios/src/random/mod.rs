@@ -112,11 +112,11 @@ use proptest::strategy::BoxedStrategy;
 pub use self::exclusions::with_exclusions;
 pub use self::profile::{Generator, Profile};
 use crate::change::{AlterTopic, Change, ChangeKind};
-use crate::cluster::{Cluster, ConfigValue, RELEASE, Topic};
+use crate::cluster::{Cluster, ConfigValue, Topic};
 use crate::expect::{Claims, Expect};
 use crate::old::Old;
 use crate::quiet::Quiet;
-use crate::scenario::{Format, Scenario};
+use crate::scenario::{Format, Scenario, has_earlier_release};
 use crate::spec::Spec;
 use crate::words::{Range, Selector};
 
@@ -267,12 +267,6 @@ fn changes(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> BoxedStrate
         Profile::Standard | Profile::Long => changes::changes(cluster.brokers, topics),
         Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(Vec::new()).boxed(),
     }
-}
-
-/// True if some node runs at a `metadata.version` that may have no transactions.
-pub(crate) fn has_earlier_release(scenario: &Scenario) -> bool {
-    let changes_level = |change: &Change| matches!(change.kind, ChangeKind::UpdateFeatures(_));
-    scenario.cluster.config.contains_key(RELEASE) || scenario.changes.iter().any(changes_level)
 }
 
 fn has_small_budget(scenario: &Scenario) -> bool {
