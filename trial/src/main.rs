@@ -12,7 +12,7 @@ use self::commands::{Exit, bench, campaign, catalogue, conform, course, lab, new
 ///
 /// Without a command: runs a first scenario, prints what happened, and writes a report.
 #[derive(Parser)]
-#[command(name = "trial", version = version::WITH_COMMIT, max_term_width = 110)]
+#[command(name = "trial", version = version::WITH_COMMIT)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -85,6 +85,7 @@ enum Command {
     #[command(hide = true)]
     Worker,
     /// Print a completion script for a shell
+    #[command(alias = "completion")]
     Completions { shell: clap_complete::Shell },
 }
 
@@ -100,23 +101,10 @@ const TASKS: &[(&str, &[&str])] = &[
     ("Set up your tools", &["schema", "completions"]),
 ];
 
-/// clap has no headings for subcommands, so each group is rendered as a command of its own.
-fn grouped_by_task(command: clap::Command) -> clap::Command {
-    let mut groups = String::new();
-    for (heading, names) in TASKS {
-        let members = names.iter().filter_map(|name| command.find_subcommand(name).cloned());
-        let group =
-            clap::Command::new("trial").subcommands(members.enumerate().map(|(order, one)| one.display_order(order)));
-        let list = group.disable_help_subcommand(true).max_term_width(110).help_template("{subcommands}").render_help();
-        groups += &format!("{heading}:\n{list}\n");
-    }
-    command.help_template(format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}Options:\n{{options}}"))
-}
-
 fn main() -> ExitCode {
     allocator::keep_memory();
     campaigns::saved::Build::set_commit(version::COMMIT);
-    let matches = grouped_by_task(Arguments::command()).try_get_matches();
+    let matches = help::grouped_by_task(Arguments::command(), TASKS).try_get_matches();
     let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(error) => {
@@ -179,7 +167,7 @@ mod tests {
 
     #[test]
     fn the_help_lists_every_command_once() {
-        let help = grouped_by_task(Arguments::command()).render_help().to_string();
+        let help = help::grouped_by_task(Arguments::command(), TASKS).render_help().to_string();
         for command in Arguments::command().get_subcommands().filter(|command| !command.is_hide_set()) {
             assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{command} in {help}");
         }

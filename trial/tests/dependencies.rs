@@ -9,9 +9,10 @@ const ALLOWED: &[(&str, &str)] = &[
     ("broker/bucket", "model host"),
     ("broker/cli", "commands version server model protocol host client security tls"),
     ("broker/client", "model assignors protocol security host"),
-    ("broker/commands", "model protocol host tls bucket storage client config server figures"),
+    ("broker/commands", "model protocol host tls bucket storage client config server figures help"),
     ("broker/compression", ""),
     ("broker/config", "model protocol roles security"),
+    ("broker/help", ""),
     ("broker/host", "model"),
     ("broker/model", ""),
     ("broker/protocol", "model compression"),
@@ -41,7 +42,8 @@ const ALLOWED: &[(&str, &str)] = &[
     (
         "trial",
         "allocator sim-server runner campaigns gateway audit conform model protocol roles host storage client \
-         security server tls figures page evidence sim scenarios invariants reports tracer version driver schemas",
+         security server tls figures page evidence sim scenarios invariants reports tracer version help driver \
+         schemas",
     ),
     ("trial/allocator", "sim"),
     ("trial/audit", "model protocol evidence invariants page schemas"),

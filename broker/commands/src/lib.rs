@@ -30,9 +30,19 @@ struct Arguments {
     command: Command,
 }
 
+/// Each heading of `broker --help`, and the commands below it.
+const TASKS: &[(&str, &[&str])] = &[
+    ("Run brokers", &["serve", "cluster", "config"]),
+    ("Work with topics and clients", &["topic", "produce", "consume", "group", "transaction", "bench"]),
+    ("Change a cluster", &["reassign", "elect", "unregister", "quorum", "features"]),
+    ("Control access", &["user", "acl", "quota"]),
+    ("Diagnose and repair", &["doctor", "log", "set-aside", "restore"]),
+    ("Set up your tools", &["completion"]),
+];
+
 /// Does what the command line says.
 pub fn main(version: &'static str) -> ExitCode {
-    let matches = Arguments::command().version(version).get_matches();
+    let matches = help::grouped_by_task(Arguments::command().version(version), TASKS).get_matches();
     let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match arguments.command.run() {
         Ok(()) => ExitCode::SUCCESS,
@@ -55,6 +65,14 @@ pub fn read_config(name: &str, text: &str) -> Result<server::Config, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_help_lists_every_command_once() {
+        let help = help::grouped_by_task(Arguments::command(), TASKS).render_help().to_string();
+        for command in Arguments::command().get_subcommands() {
+            assert_eq!(help.matches(&format!("\n  {} ", command.get_name())).count(), 1, "{command} in {help}");
+        }
+    }
 
     #[test]
     fn every_command_is_well_defined() {

@@ -10,7 +10,7 @@ use server::acls::{Acls, Action, Authorizer};
 use super::cluster_access::{ClusterAccess, refused};
 use crate::failure::Failure;
 
-/// Add, remove, list and explain ACLs.
+/// Add, remove, list and explain ACLs
 ///
 ///     broker acl add --allow alice --operation Read,Write --topic orders
 ///     broker acl add --allow alice --operation Read --group billing- --prefix

@@ -38,7 +38,7 @@ const SHUTDOWN_WAIT: Duration = Duration::from_secs(2);
 /// A node that has not ended by now is ended.
 const STOP_WAIT: Duration = Duration::from_secs(8);
 
-/// Run a whole cluster on this machine, one process for each broker. Ctrl-c stops them all.
+/// Run a whole cluster on this machine, one process for each broker, until ctrl-c.
 ///
 /// Writes a configuration file for each broker to DIRECTORY/broker-N/broker.toml, and runs `broker serve` with it. The
 /// data is kept next to that file. Each line of output begins with the id of its broker. Kill a broker to see the

@@ -1,4 +1,4 @@
-//! `broker completion`: a shell learns the commands.
+//! `broker completion`: prints a completion script for a shell.
 
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
@@ -11,7 +11,7 @@ use crate::failure::Failure;
 /// For zsh:   broker completion zsh > "${fpath[1]}/_broker"
 /// For fish:  broker completion fish > ~/.config/fish/completions/broker.fish
 #[derive(Args)]
-#[command(verbatim_doc_comment)]
+#[command(verbatim_doc_comment, alias = "completions")]
 pub(crate) struct Completion {
     /// The shell that will run the script.
     shell: Shell,

@@ -7,7 +7,9 @@ use serde_json::{Map, Value, json};
 use super::cluster_access::{ClusterAccess, refused};
 use crate::failure::Failure;
 
-/// Set, remove and list the quotas of users, client ids and IP addresses. Each broker applies them by itself.
+/// Set, remove and list the quotas of users, client ids and IP addresses
+///
+/// Each broker applies them by itself.
 ///
 ///     broker quota set --user alice producer_byte_rate=1000000 consumer_byte_rate=2000000
 ///     broker quota set --default-ip connection_creation_rate=50

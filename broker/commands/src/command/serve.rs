@@ -27,7 +27,9 @@ const BLOCKED_THREADS_MAX: usize = 8_192;
 /// How long a node that is broken may take to say why.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(3);
 
-/// Run one node of a cluster. Ctrl-c, SIGTERM or SIGHUP shuts it down cleanly.
+/// Run one node of a cluster.
+///
+/// Ctrl-c, SIGTERM or SIGHUP shuts it down cleanly.
 ///
 /// Without a configuration file it runs a cluster of one node on localhost:9092, with its data in ./data. Once clients
 /// can write to it, it prints one line that begins with "ready". It logs to standard error; `log.level` sets how much.
