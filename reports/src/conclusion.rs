@@ -280,9 +280,10 @@ fn survival(run: &Run) -> String {
     let is_all_checked = !run.scenario.changes.iter().any(|change| change.loses_topic())
         && !run.reached.contains(&Reach::BackupRestored);
     match survive.map(|verdict| verdict.outcome) {
-        Some(Outcome::Kept) if 0 < run.stats.acknowledged && is_all_checked => {
-            format!("All {} acknowledged records survived.", run.stats.acknowledged)
-        }
+        Some(Outcome::Kept) if 0 < run.stats.acknowledged && is_all_checked => match run.stats.acknowledged {
+            1 => "The only acknowledged record survived.".into(),
+            count => format!("All {count} acknowledged records survived."),
+        },
         _ if run.excuses().contains(&Excuse::RolledBackQuorum) => {
             "The quorum lost committed metadata, which ended the run. Records may be lost too.".into()
         }

@@ -61,7 +61,7 @@ impl Disturbance {
                 }
                 What::NodePaused => {
                     pauses.insert(&entry.node, all.len());
-                    let pause = begun(format!("{} was paused", entry.node), vec![entry.node.to_string()]);
+                    let pause = begun(format!("the pause of {}", entry.node), vec![entry.node.to_string()]);
                     all.push(Disturbance { is_pause: true, ..pause });
                     None
                 }

@@ -40,7 +40,7 @@ fn unread(Unread { reader, records, offsets, .. }: &Unread) -> String {
 }
 
 pub(crate) fn counted(records: u64) -> String {
-    format!("{records} record{}", if records == 1 { "" } else { "s" })
+    model::text::counted(records, "record")
 }
 
 /// The object `records` of a run's JSON.

@@ -29,7 +29,7 @@ fn a_later_marker_does_not_commit_the_records_before_missing_batches() {
     let commit =
         Marker { producer: ProducerId(1), epoch: 0, is_commit: true, coordinator_epoch: 0 }.encode(Timestamp(0));
     let log = [(0, &record[..]), (2, &record), (3, &commit)];
-    assert!(replay(&log, &[]).starts_with("wrote 1 records to orders/0, skipping 1 batches"));
+    assert!(replay(&log, &[]).starts_with("wrote 1 record to orders/0, skipping 1 batch "));
     assert_eq!(replay(&log, &["--uncommitted"]), "wrote 2 records to orders/0\n");
 }
 
@@ -37,5 +37,5 @@ fn a_later_marker_does_not_commit_the_records_before_missing_batches() {
 fn a_record_that_fits_only_when_compressed_is_compressed_again() {
     let record = Record { value: Some(vec![0; 5 << 20].into()), ..Record::default() };
     let batch = encode_batch(&[record], Compression::Zstd, ProducerFields::default());
-    assert_eq!(replay(&[(0, &batch)], &[]), "wrote 1 records to orders/0\n");
+    assert_eq!(replay(&[(0, &batch)], &[]), "wrote 1 record to orders/0\n");
 }

@@ -25,6 +25,8 @@ mod share;
 pub mod sorted;
 mod state;
 pub mod streams;
+#[doc(hidden)]
+pub mod text;
 mod time;
 mod transactions;
 #[doc(hidden)]

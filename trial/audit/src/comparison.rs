@@ -8,6 +8,7 @@ use std::str::FromStr;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -15,7 +16,7 @@ use crate::checks::Checks;
 use crate::decoding::Part;
 use crate::expectation::topic_name;
 use crate::logs::{Logs, Records};
-use crate::names::{counted, shown};
+use crate::names::shown;
 use crate::state_topics::has_state_name;
 use crate::traffic::Traffic;
 

@@ -1,9 +1,10 @@
 //! A request or a response in a few words.
 
+use model::text::counted;
 use protocol::wire::Key;
 
 use crate::findings::explanation::settings;
-use crate::names::{counted, error_name};
+use crate::names::error_name;
 use crate::traffic::{Outcome, Traffic};
 
 /// Of the partitions of one request.

@@ -36,8 +36,3 @@ pub(crate) fn shown(bytes: &[u8]) -> String {
     let end: Vec<char> = text(&bytes[bytes.len().saturating_sub(4 * half)..]).chars().collect();
     start.chars().take(half).chain("...".chars()).chain(end[end.len().saturating_sub(half)..].iter().copied()).collect()
 }
-
-/// Such as "1 record" or "2 records".
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}

@@ -13,6 +13,7 @@ use host::Host;
 use host::real::RealHost;
 use model::Time;
 use model::sorted::SortedMap;
+use model::text::counted;
 use tokio::sync::mpsc;
 
 use super::cluster_access::{ClusterAccess, find_served_topic};
@@ -188,7 +189,7 @@ impl Tally {
         let places: Vec<_> =
             self.written.iter().map(|(partition, count)| format!("partition {partition}: {count}")).collect();
         let places = if places.is_empty() { String::new() } else { format!(" ({})", places.join(", ")) };
-        eprintln!("{total} records written in {seconds:.2} s{places}");
+        eprintln!("{} written in {seconds:.2} s{places}", counted(total, "record"));
     }
 }
 

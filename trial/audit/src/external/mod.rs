@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use model::Time;
 use model::sorted::SortedMap;
+use model::text::counted;
 use protocol::records::Record;
 
 pub(crate) use self::calls::{Call, mentions};
 pub use self::calls::{CallOutcome, Calls, DependencyUsage};
 use crate::logs::{Log, Logs, Records};
-use crate::names::counted;
 use crate::traffic::{Hashed, Partition};
 
 /// The index of the only partition of a source or a sink.

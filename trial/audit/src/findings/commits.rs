@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::Time;
+use model::text::counted;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
-use crate::names::{counted, shown};
+use crate::names::shown;
 use crate::traffic::{Commit, Partition, Traffic};
 
 /// Between the first and the last commit with which one member has moved an offset back.

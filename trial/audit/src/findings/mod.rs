@@ -17,6 +17,7 @@ mod transactions;
 mod undecodable;
 
 use model::Time;
+use model::text::counted;
 use serde::Serialize;
 
 pub use self::accepted::Accepted;
@@ -25,7 +26,6 @@ use crate::causes::Cause;
 use crate::checks::Checks;
 use crate::expectation::Expectation;
 use crate::logs::Logs;
-use crate::names::counted;
 use crate::tap::{PRODUCED_BYTES_MAX, REQUESTS_MAX};
 use crate::traffic::{Send, Traffic};
 use crate::trail::{Subject, Trail};

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use model::Time;
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 
 use super::explanation::result;
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::logs::Logs;
-use crate::names::{counted, shown};
+use crate::names::shown;
 use crate::traffic::{Assignment, Partition, Read, Traffic};
 
 /// A client may take a moment to act on a new assignment, and a paused one has fetches queued.

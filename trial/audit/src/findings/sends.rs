@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::Time;
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 use protocol::ErrorCode;
 
 use super::{Finding, Instance, Kind, finding};
@@ -12,7 +13,7 @@ use crate::causes::Cause;
 use crate::checks::Checks;
 use crate::expectation::Guarantee;
 use crate::logs::Logs;
-use crate::names::{counted, error_name, shown};
+use crate::names::{error_name, shown};
 use crate::traffic::{Hashed, Outcome, Partition, Send, Traffic};
 use crate::trail::Subject;
 

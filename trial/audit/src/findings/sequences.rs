@@ -2,10 +2,10 @@
 //! of the first, so it acknowledges records that it does not write (KIP-98).
 
 use model::sorted::SortedMap;
+use model::text::counted;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
-use crate::names::counted;
 use crate::traffic::{Send, Traffic};
 use crate::trail::Subject;
 

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use model::text::counted;
+
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
-use crate::names::counted;
 use crate::shares::Delivery;
 use crate::traffic::Traffic;
 

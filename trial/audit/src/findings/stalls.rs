@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use model::Time;
 use model::sorted::SortedMap;
+use model::text::counted;
 use protocol::wire::Key;
 
 use super::standstill::{LONG_WAIT, NextRecord, STOPPING, unfinished_transaction};
@@ -11,7 +12,7 @@ use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::checks::Checks;
 use crate::logs::Logs;
-use crate::names::{counted, error_name, shown};
+use crate::names::{error_name, shown};
 use crate::positions::COMMIT_INTERVAL_MAX;
 use crate::progress::{is_join, last_progress};
 use crate::traffic::{Exchange, Outcome, Traffic};

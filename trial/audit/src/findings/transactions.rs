@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use model::Time;
+use model::text::counted;
 
 use super::standstill::{STOPPING, unfinished_transaction};
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
-use crate::names::{counted, shown};
+use crate::names::shown;
 use crate::traffic::{Traffic, Transaction, TransactionState};
 
 /// A transaction that began this shortly before the end may have been about to commit.

@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use model::sorted::SortedSet;
+use model::text::counted;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
@@ -11,7 +12,6 @@ use crate::checks::Checks;
 use crate::decoding::Part;
 use crate::expectation::{Id, Matching};
 use crate::logs::{Logs, Records};
-use crate::names::counted;
 use crate::state_topics::has_state_name;
 use crate::traffic::{Hashed, Send, Traffic};
 use crate::trail::Subject;

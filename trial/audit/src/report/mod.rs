@@ -8,12 +8,12 @@ mod timeline;
 
 use std::fmt::Write;
 
+use model::text::counted;
 use serde_json::{Value, json};
 
 pub use self::junit::{TestCase, junit, junit_with_skipped};
 pub use self::page::{page, page_with_log};
 use crate::findings::{Accepted, Audit, Finding};
-use crate::names::counted;
 use crate::traffic::{Hidden, InjectedFault, Read};
 
 /// A line that the application has printed, with its time in the session.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use evidence::Excuse;
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 use runner::Reason;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -243,9 +244,9 @@ impl Findings {
         for left in &self.left {
             text.push_str(&format!("not run   {left}\n"));
         }
-        let (ran, failed, time) = (self.ran.len(), self.failed.len(), hours(self.simulated));
+        let (ran, failed, time) = (counted(self.ran.len(), "seed"), self.failed.len(), hours(self.simulated));
         let clock = if self.is_real { "on real clusters" } else { "simulated" };
-        text + &format!("{ran} seeds, {failed} not as expected, {time} {clock} in {:.1} s\n", wall.as_secs_f64())
+        text + &format!("{ran}, {failed} not as expected, {time} {clock} in {:.1} s\n", wall.as_secs_f64())
     }
 
     fn coverage(&self) -> String {

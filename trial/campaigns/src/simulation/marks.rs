@@ -3,6 +3,7 @@
 use std::fmt;
 
 use client::marks::{MARKS, Mark, Reached};
+use model::text::counted;
 
 /// How many seeds of [`fuzz_with_marks`](super::Simulation::fuzz_with_marks) reached each
 /// [`sometimes!`](crate::sometimes) mark of the test program. Its `Display` is a table of them.
@@ -44,7 +45,7 @@ impl Marks {
         let lines: String =
             self.unreached_marks().map(|Mark { name, file, line }| format!("\n  {name} ({file}:{line})")).collect();
         let test = std::thread::current().name().filter(|name| *name != "main").map(|name| format!(" of {name}"));
-        let subject = format!("{} seed{}", self.seeds, if self.seeds == 1 { "" } else { "s" });
+        let subject = counted(self.seeds, "seed");
         (!lines.is_empty())
             .then(|| format!("the {subject}{} did not reach these marks:{lines}", test.unwrap_or_default()))
     }

@@ -53,13 +53,13 @@ pub(crate) fn missed(expect: &Expect, entries: &[Entry], from: Time, to: Time, a
         missed.push(format!("a partition had no live leader for {took} (expected: at most {most})"));
     }
     if let Some(least) = expect.acknowledged_at_least.filter(|least| acknowledged < *least) {
-        missed.push(format!("{acknowledged} records were acknowledged (expected: at least {least})"));
+        missed.push(format!("records acknowledged: {acknowledged} (expected: at least {least})"));
     }
     if let Some(most) = expect.redelivered_at_most
         && let count = reports::redelivered(entries)
         && most < count
     {
-        missed.push(format!("{count} records were delivered more than once (expected: at most {most})"));
+        missed.push(format!("records delivered more than once: {count} (expected: at most {most})"));
     }
     missed
 }
@@ -72,13 +72,13 @@ pub(crate) fn missed_by_consumers(expect: &Expect, records: impl FnOnce() -> Rec
     }
     let Records { unread, read_again, written_twice, out_of_order, .. } = records();
     let bounds = [
-        (unread.len() as u64, unread_at_most, "acknowledged records reached no consumer"),
-        (read_again.union(&written_twice).count() as u64, read_again_at_most, "records were read more than once"),
-        (out_of_order.len() as u64, out_of_order_at_most, "records were read out of order"),
+        (unread.len() as u64, unread_at_most, "acknowledged records that no consumer read"),
+        (read_again.union(&written_twice).count() as u64, read_again_at_most, "records read more than once"),
+        (out_of_order.len() as u64, out_of_order_at_most, "records read out of order"),
     ];
     let missed = bounds.into_iter().filter_map(|(count, most, what)| Some((count, most?, what)));
     let missed = missed.filter(|(count, most, _)| most < count);
-    missed.map(|(count, most, what)| format!("{count} {what} (expected: at most {most})")).collect()
+    missed.map(|(count, most, what)| format!("{what}: {count} (expected: at most {most})")).collect()
 }
 
 /// The same of the figures of topics and groups. A figure that the run could not measure does not keep its bound.
@@ -218,21 +218,21 @@ mod tests {
             missed_by_consumers(&expect, records)
         };
         assert_eq!(missed_with(None, None), Vec::<String>::new());
-        assert_eq!(missed_with(Some(2), Some(0)), ["1 records were read out of order (expected: at most 0)"]);
-        assert_eq!(missed_with(Some(1), None), ["2 acknowledged records reached no consumer (expected: at most 1)"]);
+        assert_eq!(missed_with(Some(2), Some(0)), ["records read out of order: 1 (expected: at most 0)"]);
+        assert_eq!(missed_with(Some(1), None), ["acknowledged records that no consumer read: 2 (expected: at most 1)"]);
     }
 
     #[test]
     fn a_record_counts_as_read_again_from_another_offset_too() {
         let records = || Records { read_again: [1, 2].into(), written_twice: [2, 3].into(), ..Records::default() };
         let missed = missed_by_consumers(&Expect { read_again_at_most: Some(2), ..Expect::default() }, records);
-        assert_eq!(missed, ["3 records were read more than once (expected: at most 2)"]);
+        assert_eq!(missed, ["records read more than once: 3 (expected: at most 2)"]);
     }
 
     #[test]
     fn too_few_acknowledged_records_are_reported() {
         let at_least = |least| Expect { acknowledged_at_least: Some(least), ..Expect::default() };
         assert_eq!(missed_bounds(&at_least(5), &[]), Vec::<String>::new());
-        assert_eq!(missed_bounds(&at_least(6), &[]), ["5 records were acknowledged (expected: at least 6)"]);
+        assert_eq!(missed_bounds(&at_least(6), &[]), ["records acknowledged: 5 (expected: at least 6)"]);
     }
 }

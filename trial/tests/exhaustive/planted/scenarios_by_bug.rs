@@ -216,7 +216,7 @@ cases! {
     unstable_offsets_told: "successor-waits-for-the-offsets", 10, [RESULTS];
     producer_not_fenced: "two-pipelines-have-one-id", 10, [REFUSED];
     open_transaction_inherited: "pipeline-dies-in-the-middle", 50, [RESULTS];
-    free_space_trusted: "retention-under-a-quota", 1, ["records were acknowledged"];
+    free_space_trusted: "retention-under-a-quota", 1, ["records acknowledged"];
     decision_not_finished: "coordinator-falls-between-the-phases", 5,
         [IN_TIME, SETTLES, "had not processed everything"];
     transaction_never_times_out: "pipeline-never-comes-back", 3, [IN_TIME];

@@ -8,6 +8,7 @@ use figures::{ACHIEVED_PERCENT_MIN, FiguresError, Measurements, ROUNDS_MAX, Repo
 use host::Host;
 use host::real::RealHost;
 use model::Endpoint;
+use model::text::counted;
 
 use super::counted::Counted;
 use super::summary::{Step, summarize};
@@ -193,7 +194,6 @@ impl Cluster {
         let durability = super::durability::describe(&admin, &topic, load.topic(), load.acks()).await;
         let addresses: Vec<String> = config.bootstrap.iter().map(ToString::to_string).collect();
         let replicas = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
-        let count = |count: usize, name: &str| format!("{count} {name}{}", if count == 1 { "" } else { "s" });
         let system = System {
             name: name.unwrap_or_else(|| addresses.join(", ")),
             date: date_with_seconds(u64::try_from(host.wall_clock().0).unwrap_or(0) / 1_000),
@@ -205,8 +205,8 @@ impl Cluster {
                 vec![
                     format!(
                         "The topic has {}, with {} each.",
-                        count(topic.partitions.len(), "partition"),
-                        count(replicas, "replica")
+                        counted(topic.partitions.len(), "partition"),
+                        counted(replicas, "replica")
                     ),
                     durability,
                 ],

@@ -10,6 +10,7 @@ use clap::Args;
 use client::{Admin, ClientConfig, Message, Producer, ProducerConfig, SendError, Sent};
 use futures_util::future::BoxFuture;
 use host::real::RealHost;
+use model::text::counted;
 use model::{BatchHeader, Offset};
 use protocol::limits::STORED_BYTES_MAX;
 use protocol::records::{Compression, Record, batch_records_within, record_size};
@@ -150,9 +151,9 @@ impl Replay {
         let verb = if self.dry_run { "would write" } else { "wrote" };
         let skipped = match writer.skipped_batches {
             0 => String::new(),
-            batches => format!(", skipping {batches} batches of aborted or unfinished transactions"),
+            batches => format!(", skipping {} of aborted or unfinished transactions", counted(batches, "batch")),
         };
-        print(&format!("{verb} {} records to {}/{partition}{skipped}\n", writer.records, self.to))
+        print(&format!("{verb} {} to {}/{partition}{skipped}\n", counted(writer.records, "record"), self.to))
     }
 }
 

@@ -8,13 +8,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::Time;
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 
 use super::{Finding, Instance, Kind, finding};
 use crate::causes::Cause;
 use crate::checks::Checks;
 use crate::expectation::{Guarantee, Id, Matching, Pipeline};
 use crate::logs::{Logs, Records};
-use crate::names::{counted, shown};
+use crate::names::shown;
 use crate::shares::SharedRecord;
 use crate::traffic::{Partition, Read, Send, Traffic};
 use crate::trail::Subject;

@@ -2,11 +2,11 @@
 //! an at-least-once pipeline writes older ones again after a restart.
 
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 
 use super::{Matched, Place, Sends};
 use crate::causes::Cause;
 use crate::findings::{Finding, Instance, Kind, finding};
-use crate::names::counted;
 
 /// # Errors
 /// Why the order cannot be checked.

@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::Time;
 use model::sorted::SortedMap;
+use model::text::counted;
 
 use super::{Lacking, Matched, PROCESSING_MAX, Place, Sends};
 use crate::causes::Cause;
 use crate::expectation::Pipeline;
 use crate::findings::Instance;
-use crate::names::counted;
 
 /// How long a record may stay in a producer's buffer after a later one has left it.
 const LINGER: Duration = Duration::from_secs(1);
