@@ -215,15 +215,11 @@ impl<'a> Hunt<'a> {
     }
 
     fn probe(&self, worker: &mut Worker, scenario: &Spec, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
-        Ok(self.count(worker.probe(scenario, seed, bugs)?))
-    }
-
-    /// Adds the CPU time of a run to that of the hunt.
-    fn count(&self, response: Response) -> Response {
+        let response = worker.probe(scenario, seed, bugs)?;
         if let Response::Completed(result) = &response {
             *self.cpu.lock() += result.cpu;
         }
-        response
+        Ok(response)
     }
 
     /// Stores a scenario that has shown a bug, if that is requested. False if the hunt must find a better one.

@@ -3,10 +3,7 @@
 //! A group with which the run fails is split until one bug is left. So a bug counts as found on the same terms as in
 //! a hunt of its own: the run fails with that bug alone, and passes without it.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
-use model::{Bug, Time};
+use model::Bug;
 use runner::Reason;
 use scenarios::{Profile, Spec};
 
@@ -23,13 +20,8 @@ pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
         let Some(number) = hunt.next.lock().next() else { break };
         let seed = hunt.settings.from.saturating_add(number as u64);
         let scenario = Spec::random(seed, Profile::Standard);
-        let (worker, bugs) = (&mut worker, hunt.settings.bugs());
-        let (untried, passed) = (bugs.iter().copied().collect(), BTreeSet::new());
-        let mut search = Search { hunt, worker, scenario, own_seed: seed, seed, sound_seed: None, untried, passed };
-        // A failure may end the run before the other bugs can take effect.
-        while search.examine(bugs, None)? {
-            search.untried.retain(|bug| !search.passed.contains(bug));
-        }
+        let mut search = Search { hunt, worker: &mut worker, scenario, own_seed: seed, seed, sound_seed: None };
+        search.examine(hunt.settings.bugs())?;
         hunt.hunted.lock().iter_mut().filter(|hunted| !hunted.found).for_each(|hunted| hunted.seeds += 1);
     }
     Ok(())
@@ -45,76 +37,47 @@ struct Search<'a> {
     seed: u64,
     /// The last seed that passed without any bug.
     sound_seed: Option<u64>,
-    /// The bugs that this scenario may still show.
-    untried: BTreeSet<Bug>,
-    /// The bugs that had an effect in a whole run that passed. They stay untried while their group gets other seeds.
-    passed: BTreeSet<Bug>,
-}
-
-/// Why and when a run failed.
-struct Failure {
-    reason: Reason,
-    /// The simulated time at which the run ended, unless it killed its process.
-    ended: Option<Duration>,
 }
 
 impl Search<'_> {
-    /// Runs a group, and its parts if it fails. True if it failed; at least one bug has then left `self.untried`.
-    fn examine(&mut self, group: &[Bug], until: Option<Time>) -> miette::Result<bool> {
-        let mut suspects = self.unfound(group);
-        suspects.retain(|bug| self.untried.contains(bug));
-        if suspects.is_empty() {
+    /// Runs a group, and its halves if it fails. True if it failed.
+    fn examine(&mut self, group: &[Bug]) -> miette::Result<bool> {
+        let planted = self.unfound(group);
+        if planted.is_empty() {
             return Ok(false);
         }
-        let Some(Failure { reason, ended }) = self.run(&mut suspects, until)? else { return Ok(false) };
-        if 1 < suspects.len() {
-            // A run that passes costs many times as much as one that fails early, so the parts end soon after the time
-            // of this failure.
-            let until = ended.map(|ended| Time::ZERO + ended + ended / 4 + Duration::from_secs(1));
-            while !self.examine_parts(&suspects, until)? && self.unfound(&suspects) == suspects {
-                if !self.reseed() {
-                    self.untried.retain(|bug| !suspects.contains(bug));
-                    break;
-                }
-            }
-        } else if self.passes_without_bugs()?
-            && let [bug] = suspects[..]
-        {
-            self.untried.remove(&bug);
+        let mut suspects = planted.clone();
+        let Some(reason) = self.run(&mut suspects)? else { return Ok(false) };
+        if !self.passes_without_bugs()? || suspects.is_empty() {
+            return Ok(true);
+        }
+        if let [bug] = suspects[..] {
             self.note(bug, reason)?;
         } else {
-            self.untried.clear();
+            let (left, right) = self.split(&suspects);
+            while !(self.examine(&left)? | self.examine(&right)?)
+                && self.unfound(&suspects) == suspects
+                && self.reseed()
+            {}
         }
+        // The failure may have ended the run before the others could take effect.
+        self.examine(&planted.into_iter().filter(|bug| !suspects.contains(bug)).collect::<Vec<_>>())?;
         Ok(true)
     }
 
-    /// True if a part failed.
-    fn examine_parts(&mut self, suspects: &[Bug], until: Option<Time>) -> miette::Result<bool> {
-        let (likely, others) = self.split(suspects);
-        let has_failed = self.examine(&likely, until)?;
-        // The failure is explained. Bugs that have been harmless before share the next run of all untried bugs.
-        if has_failed && self.hunt.hunted.lock().iter().all(|one| 0 < one.harmless_runs || !others.contains(&one.bug)) {
-            return Ok(true);
-        }
-        Ok(self.examine(&others, until)? || has_failed)
-    }
-
     /// Also removes the bugs that had no effect from `group`: the run is exactly the same without them.
-    fn run(&mut self, group: &mut Vec<Bug>, until: Option<Time>) -> miette::Result<Option<Failure>> {
-        let response = self.hunt.count(self.worker.probe_until(&self.scenario, self.seed, group, until)?);
-        let mut ended = None;
+    fn run(&mut self, group: &mut Vec<Bug>) -> miette::Result<Option<Reason>> {
+        let response = self.hunt.probe(self.worker, &self.scenario, self.seed, group)?;
         if let Response::Completed(result) = &response {
             let share_ms = result.wall.as_millis() as u64 / group.len() as u64;
             let mut hunted = self.hunt.hunted.lock();
             hunted.iter_mut().filter(|one| group.contains(&one.bug)).for_each(|one| one.wall_ms += share_ms);
             group.retain(|bug| !result.unchecked_bugs.contains(bug));
-            if result.reasons.is_empty() && !result.was_cut_short {
+            if result.reasons.is_empty() {
                 hunted.iter_mut().filter(|one| group.contains(&one.bug)).for_each(|one| one.harmless_runs += 1);
-                self.passed.extend(group.iter());
             }
-            ended = Some(result.simulated);
         }
-        Ok(first_reason(&response).map(|reason| Failure { reason, ended }))
+        Ok(first_reason(&response))
     }
 
     fn split(&self, suspects: &[Bug]) -> (Vec<Bug>, Vec<Bug>) {

@@ -24,7 +24,7 @@ use std::time::Duration;
 use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
-use model::{Bug, Time};
+use model::Bug;
 use reports::internal::{SeedResult, Service};
 use runner::{Branch, Finished, Fork, Options, Reason, Runner};
 use rustix::time::{ClockId, clock_gettime};
@@ -123,9 +123,6 @@ pub(crate) struct RunResult {
     pub(crate) excuses: BTreeSet<Excuse>,
     /// The bugs of a probe that had no effect.
     pub(crate) unchecked_bugs: Vec<Bug>,
-    /// A probe has reached its time limit without a violation.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) was_cut_short: bool,
     /// The faults and the end of a failed run, timed from the start of the workload.
     pub(crate) happened: Vec<Happened>,
     pub(crate) ended: Option<Duration>,
@@ -168,7 +165,6 @@ impl RunResult {
             wall: run.stats.wall,
             cpu: Duration::ZERO,
             reasons: finished.reasons(),
-            was_cut_short: finished.branch.was_cut_short && finished.violation.is_none(),
             excuses: finished.branch.excuses.iter().map(|used| used.excuse).collect(),
             unchecked_bugs: finished.branch.unchecked_bugs.clone(),
             unknown: unknown.map(|verdict| verdict.promise.to_owned()).collect(),
@@ -192,11 +188,7 @@ pub fn serve(print: fn(&str)) -> miette::Result<()> {
             }
             Request::Probe(job) => {
                 let before = cpu_time();
-                let mut result = RunResult::of(&run_branch(&job)?);
-                if result.was_cut_short {
-                    // The checks at the end of the run fail because it ended early.
-                    result.reasons.clear();
-                }
+                let result = RunResult::of(&run_branch(&job)?);
                 serde_json::to_string(&RunResult { cpu: cpu_time().saturating_sub(before), ..result })
             }
             Request::Measure { scenario, seed } => {
@@ -296,22 +288,11 @@ impl Worker {
     /// Runs a scenario with these bugs. Unlike a job it is not run again for its trace if it fails, so the result lacks
     /// the events and times.
     pub(crate) fn probe(&mut self, scenario: &Spec, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
-        self.probe_until(scenario, seed, bugs, None)
-    }
-
-    /// As [`Worker::probe`], with a limit of simulated time.
-    pub(crate) fn probe_until(
-        &mut self,
-        scenario: &Spec,
-        seed: u64,
-        bugs: &[Bug],
-        until: Option<Time>,
-    ) -> miette::Result<Response> {
         let mut scenario = scenario.clone();
         // A TOML integer cannot hold every seed.
         scenario.seed = None;
         let mut branch = Branch::default();
-        (branch.plant, branch.until) = (bugs.into(), until);
+        branch.plant = bugs.into();
         self.request(&Request::Probe(BranchJob { scenario: scenario.to_toml(), seed, plant: None, branch }))
     }
 
