@@ -281,6 +281,11 @@ fn a_hunt_of_several_bugs_together_blames_only_those_that_fail_alone() {
 }
 
 #[test]
+fn a_hunt_refuses_a_bug_that_is_named_twice() {
+    assert_eq!(trial(&["hunt", BUG, BUG, "--seeds", "1"]).status.code(), Some(2));
+}
+
+#[test]
 fn a_stored_scenario_finds_its_bug_with_other_seeds_too() {
     let folder = tempfile::tempdir().unwrap();
     let store = folder.path().display().to_string();

@@ -73,6 +73,9 @@ pub(crate) struct Arguments {
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
     let Arguments { ref bugs, seeds, from, together, at_least, shrink_for, .. } = *arguments;
+    if let Some(bug) = bugs.iter().find(|bug| 1 < bugs.iter().filter(|other| other == bug).count()) {
+        return Err(miette::miette!(help = "name each bug once", "{} is named more than once", bug.name()));
+    }
     let [known, pin, store] = [&arguments.known, &arguments.pin, &arguments.store].map(Option::as_deref);
     let on_result = &|result: &BugResult| {
         if !arguments.json {
