@@ -654,3 +654,8 @@ fn producer_state_may_lack_a_batch_that_only_the_object_store_has() {
 fn a_follower_may_refuse_an_offset_whose_upload_it_does_not_know() {
     assert_passes(include_str!("found/follower-drops-its-copy-before-it-learns-of-the-upload.toml"));
 }
+
+#[test]
+fn a_paused_leader_may_ask_to_expire_uploads_that_were_discarded() {
+    assert_passes(include_str!("found/paused-leader-expires-discarded-uploads.toml"));
+}

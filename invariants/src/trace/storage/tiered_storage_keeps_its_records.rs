@@ -22,6 +22,8 @@ pub(crate) struct TieredStorageKeepsItsRecords {
     allowed: SortedMap<PartitionId, Offset>,
     /// How far each node has listed the segments of a partition.
     listed: SortedMap<(PartitionId, NodeId), Offset>,
+    /// The first upload of the remote log that each node has applied last.
+    first_uploads: SortedMap<(PartitionId, NodeId), model::remote::UploadId>,
 
     judged: u64,
 }
@@ -69,7 +71,7 @@ impl TieredStorageKeepsItsRecords {
 
     fn expiring(
         &mut self,
-        partition: PartitionId,
+        (partition, node): (PartitionId, NodeId),
         to: Offset,
         why: (LogStartReason, u64),
         world: &World,
@@ -83,6 +85,12 @@ impl TieredStorageKeepsItsRecords {
             )),
             (LogStartReason::Size { retention_bytes, .. }, local_bytes) => {
                 let log = world.remote_log(partition);
+                // A leader that has missed that tiering was disabled and enabled again counts the discarded uploads.
+                // The controller refuses its request, which is based on an earlier version of the remote log.
+                let known = self.first_uploads.get(&(partition, node));
+                if log.zip(known).is_some_and(|(log, known)| log.first_upload != *known) {
+                    return Ok(());
+                }
                 let kept =
                     self.objects.of(partition).iter().filter(|one| to < one.end && log.is_none_or(|log| log.has(one)));
                 let mut by_base = SortedMap::new();
@@ -195,9 +203,12 @@ impl Invariant for TieredStorageKeepsItsRecords {
         let Some(event) = before.remote_event() else { return Ok(()) };
         self.objects.observe(&event);
         let (partition, result) = match event {
-            RemoteEvent::Applied { partition, log } => (partition, self.committed(partition, &log, node, before)),
+            RemoteEvent::Applied { partition, log } => {
+                self.first_uploads.insert((partition, node), log.first_upload);
+                (partition, self.committed(partition, &log, node, before))
+            }
             RemoteEvent::Expiring { partition, to, reason, local_bytes } => {
-                (partition, self.expiring(partition, to, (reason, local_bytes), before))
+                (partition, self.expiring((partition, node), to, (reason, local_bytes), before))
             }
             RemoteEvent::Deleted { name } => return self.deleted(&name, before),
             RemoteEvent::DeletesBesideClone { .. } => return Err(format!("{} {event}", before.name(node))),
