@@ -7,7 +7,7 @@ pub fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();
     let ending = match () {
         () if count == "1" => "",
-        () if noun.ends_with("ch") => "es",
+        () if noun.ends_with("tch") => "es",
         () => "s",
     };
     format!("{count} {noun}{ending}")
