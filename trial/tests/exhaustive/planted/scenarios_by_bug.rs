@@ -347,7 +347,7 @@ cases! {
     foreign_start_adopted: "clone-shares-the-store", 2, [TIERS_KEEP];
     lost_marker_commits: "only-copy-of-a-marker-is-damaged", 30, [REFUSED];
     placeholder_replicated: "intact-copy-returns-last", 5, [SURVIVE];
-    stall_spreads: "one-disk-freezes", 1, ["were acknowledged (expected"];
+    stall_spreads: "one-disk-freezes", 1, ["records acknowledged"];
     damage_blocks_followers: "followers-need-a-damaged-batch", 5, [CONVERGES];
     old_disk_outvotes: "old-voter-returns-with-a-stale-one", 8, [COMPLETE, "one leader per epoch"];
     flush_policy_assumed: "unsynced-replica-returns-first", 8, [COMPLETE];
