@@ -281,6 +281,17 @@ fn a_hunt_of_several_bugs_together_blames_only_those_that_fail_alone() {
 }
 
 #[test]
+fn the_median_of_a_hunt_leaves_out_bugs_that_were_not_found() {
+    let summary = |bugs: &[&str]| {
+        let stdout = String::from_utf8(trial(&[&["hunt", "--seeds", "2"], bugs].concat()).stdout).unwrap();
+        stdout.lines().find(|line| line.contains(" of ")).unwrap().to_owned()
+    };
+    assert_eq!(summary(&["wait-for-the-deposed"]), "0 of 1 found");
+    let one_of_three = summary(&[BUG, "wait-for-the-deposed", "given-up-unasked"]);
+    assert!(one_of_three.starts_with("1 of 3 found; half of those within 1 seed and "), "{one_of_three}");
+}
+
+#[test]
 fn a_hunt_refuses_a_bug_that_is_named_twice() {
     assert_eq!(trial(&["hunt", BUG, BUG, "--seeds", "1"]).status.code(), Some(2));
 }

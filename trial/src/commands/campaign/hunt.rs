@@ -6,6 +6,7 @@ use std::time::Duration;
 use campaigns::hunt::{BugResult, Hunt, Settings};
 use clap::Args;
 use model::Bug;
+use model::text::counted;
 use serde_json::json;
 
 use super::interrupt;
@@ -151,14 +152,13 @@ fn table(hunted: &[&BugResult]) -> String {
         text.push_str(&line(hunted));
         text.push('\n');
     }
-    let found = hunted.iter().filter(|hunted| hunted.found).count();
-    text.push_str(&format!(
-        "\n{found} of {} found; median {} seeds and {:.1} s\n",
-        hunted.len(),
-        median(hunted.iter().map(|hunted| hunted.seeds)),
-        median(hunted.iter().map(|hunted| hunted.wall_ms)) as f64 / 1_000.0
-    ));
-    text
+    let found: Vec<_> = hunted.iter().filter(|hunted| hunted.found).collect();
+    text.push_str(&format!("\n{} of {} found", found.len(), hunted.len()));
+    let seeds = median(found.iter().map(|hunted| hunted.seeds));
+    if let Some((seeds, ms)) = seeds.zip(median(found.iter().map(|hunted| hunted.wall_ms))) {
+        text.push_str(&format!("; half of those within {} and {:.1} s", counted(seeds, "seed"), ms as f64 / 1_000.0));
+    }
+    text + "\n"
 }
 
 /// The CPU time that it took to find a half, three quarters and nine tenths of the bugs, as far as the hunt has got.
@@ -172,8 +172,9 @@ fn milestones(hunted: &[BugResult]) -> String {
     [50, 75, 90].into_iter().filter_map(milestone).collect()
 }
 
-fn median(numbers: impl Iterator<Item = u64>) -> u64 {
+/// The least number that half of `numbers` do not exceed.
+fn median(numbers: impl Iterator<Item = u64>) -> Option<u64> {
     let mut numbers: Vec<u64> = numbers.collect();
     numbers.sort_unstable();
-    numbers.get(numbers.len() / 2).copied().unwrap_or(0)
+    numbers.get(numbers.len().checked_sub(1)? / 2).copied()
 }
