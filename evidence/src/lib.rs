@@ -39,4 +39,5 @@ pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};
 pub mod internal {
     pub use crate::history::note::{Discarded, Note, ReaderCounts, Replaced};
     pub use crate::member::MemberEvent;
+    pub use crate::trace::log_replaced_by_move;
 }

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use model::{Event, LeaderEpoch, Offset, ProducerId, Time, Timestamp, TopicId};
+use model::{BrokerId, Event, LeaderEpoch, Offset, ProducerId, Time, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
 use crate::{OperatorStep, Order, Probe};
@@ -23,12 +23,23 @@ impl NodeName {
     pub fn is_of_application(name: &str) -> bool {
         name.starts_with(NodeName::APPLICATION)
     }
+
+    /// The id in a name such as `broker 2` or `controller 4`. Brokers and controllers are numbered together.
+    pub fn node_id(name: &str) -> Option<BrokerId> {
+        let (role, number) = name.rsplit_once(['-', ' '])?;
+        matches!(role, "broker" | "controller").then(|| number.parse().ok().map(BrokerId))?
+    }
 }
 
 impl fmt::Display for NodeName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)
     }
+}
+
+/// `orders-0` for `orders-0.<topic id>.<destination's id>-moved`, the directory of a log that a move has replaced.
+pub fn log_replaced_by_move(directory: &str) -> Option<&str> {
+    directory.strip_suffix("-moved")?.rsplitn(3, '.').nth(2)
 }
 
 /// One line of the trace.

@@ -183,7 +183,7 @@ fn heading(run: &Run, conclusion: &Conclusion, layout: Layout, link: char) -> Ma
             }
         }
         @if run.ended_early() {
-            @let at = run.entries.last().map_or(0.0, |entry| entry.time.0 as f64 / 1e9);
+            @let at = run.entries.last().map_or(0.0, |entry| entry.time.seconds());
             p.early { (format!("The run ended here, at {at:.3} s, with the first violation.")) }
         } @else if let Some(untested) = conclusion.untested_text() {
             p.untested { "Not put to the test: " (untested) "." }

@@ -98,7 +98,7 @@ impl Snapshot {
         ids.sort_by_cached_key(|id| (names.partition(*id).starts_with("__"), names.partition(*id)));
         subjects.extend(ids.into_iter().map(|id| cluster.partition(id, &names)));
         subjects.extend(cluster.coordinated(coordinators, &names));
-        Some(Snapshot { event, seconds: entry.time.0 as f64 / 1e9, description: sentence(entry, &names), subjects })
+        Some(Snapshot { event, seconds: entry.time.seconds(), description: sentence(entry, &names), subjects })
     }
 }
 

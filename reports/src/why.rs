@@ -244,7 +244,7 @@ impl Explanation {
 }
 
 fn seconds(run: &Run, event: u64) -> f64 {
-    run.entry(event).map_or(0.0, |entry| entry.time.0 as f64 / 1e9)
+    run.entry(event).map_or(0.0, |entry| entry.time.seconds())
 }
 
 #[cfg(test)]

@@ -19,6 +19,11 @@ impl Time {
     pub fn since(self, earlier: Time) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
+
+    /// The seconds since the origin, for messages and plots.
+    pub fn seconds(self) -> f64 {
+        self.0 as f64 / 1e9
+    }
 }
 
 impl Add<Duration> for Time {

@@ -6,7 +6,7 @@ use model::{BrokerId, PartitionId, Time};
 use super::{NodeId, World};
 
 fn at(time: Time) -> String {
-    format!("{:.1} s", time.0 as f64 / 1e9)
+    format!("{:.1} s", time.seconds())
 }
 
 /// Why `member` is not in sync with `leader`, although both are up.

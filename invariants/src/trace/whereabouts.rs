@@ -58,7 +58,7 @@ fn describe_cuts(cuts: &[&Cut], world: &World) -> String {
     let mut text = String::new();
     for cut in cuts {
         let name = world.name(cut.node);
-        let seconds = cut.time.0 as f64 / 1e9;
+        let seconds = cut.time.seconds();
         let _ = match cut.why {
             CutWhy::Recovery => write!(text, "{name} recovered its log only up to {} of {}", cut.to, cut.from),
             CutWhy::Following(Some(epoch)) => {

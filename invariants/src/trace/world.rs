@@ -179,7 +179,7 @@ impl World {
         self.nodes.insert(name.clone(), id);
         self.names.push(name.clone());
         self.seen_from_start.push(None);
-        if let Some(broker) = number_of(name) {
+        if let Some(broker) = NodeName::node_id(&name.0) {
             self.brokers.insert(broker, id);
         }
         id
@@ -219,7 +219,7 @@ impl World {
 
     /// The broker id in a node's name.
     pub(crate) fn broker(&self, node: NodeId) -> Option<BrokerId> {
-        number_of(self.name(node))
+        NodeName::node_id(&self.name(node).0)
     }
 
     pub(crate) fn node_of(&self, broker: BrokerId) -> Option<NodeId> {
@@ -368,12 +368,6 @@ impl World {
     pub(crate) fn high_watermark(&self, partition: PartitionId) -> Offset {
         self.partition(partition).map_or(Offset::ZERO, |partition| partition.high_watermark)
     }
-}
-
-/// `broker-2` is node 2, and `controller-4` is node 4: all nodes of a cluster are numbered together (KIP-595).
-fn number_of(name: &NodeName) -> Option<BrokerId> {
-    let (role, number) = name.0.rsplit_once(['-', ' '])?;
-    matches!(role, "broker" | "controller").then(|| number.parse().ok().map(BrokerId))?
 }
 
 #[cfg(test)]

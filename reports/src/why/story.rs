@@ -51,7 +51,7 @@ impl Story {
     pub(super) fn rows(&self) -> impl Iterator<Item = (&'static str, String, Option<u64>)> {
         let steps = self.steps.iter().take(STEPS_MAX).map(|Step { time, event, what }| {
             let number = event.map_or(String::new(), |event| format!(" (event {event})"));
-            ("", format!("{:.3} s: {what}{number}", time.0 as f64 / 1e9), *event)
+            ("", format!("{:.3} s: {what}{number}", time.seconds()), *event)
         });
         let more = (STEPS_MAX < self.steps.len()).then(|| ("", "--json has the further steps".into(), None));
         [("record", format!("offset {} of {}", self.offset, self.partition), None)].into_iter().chain(steps).chain(more)

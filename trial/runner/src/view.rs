@@ -82,12 +82,6 @@ pub(crate) enum Transition {
     Controller,
 }
 
-/// The number of a server by its name: `broker 2`, `controller 4`.
-pub(crate) fn number_of(node: &str) -> Option<BrokerId> {
-    let (role, number) = node.rsplit_once(' ')?;
-    matches!(role, "broker" | "controller").then(|| number.parse().ok().map(BrokerId))?
-}
-
 impl ClusterView {
     pub(crate) fn name_topic(&mut self, name: &str, id: TopicId) {
         Arc::make_mut(&mut self.topics).insert(name.to_owned(), id);
@@ -139,7 +133,7 @@ impl ClusterView {
         }
         match event {
             Event::Appended { partition: PartitionId::METADATA, end, .. } => {
-                if self.controller() == number_of(&entry.node.0) {
+                if self.controller() == NodeName::node_id(&entry.node.0) {
                     self.metadata_end = *end;
                 }
                 Vec::new()
@@ -176,7 +170,7 @@ impl ClusterView {
                     damaged.remove(partition);
                 }
                 if let Some(state) = Arc::make_mut(&mut self.partitions).get_mut(partition) {
-                    state.reset_at.extend(number_of(&entry.node.0).map(|broker| (broker, entry.time)));
+                    state.reset_at.extend(NodeName::node_id(&entry.node.0).map(|broker| (broker, entry.time)));
                 }
                 Vec::new()
             }
@@ -208,7 +202,7 @@ impl ClusterView {
                 self.have_voters_changed = true;
                 Vec::new()
             }
-            Event::QuorumLeader { epoch, .. } => self.controller_is(*epoch, number_of(&entry.node.0)),
+            Event::QuorumLeader { epoch, .. } => self.controller_is(*epoch, NodeName::node_id(&entry.node.0)),
             Event::InSyncKnown { partition, epoch, partition_epoch, at_most, .. } => {
                 let state = Arc::make_mut(&mut self.partitions).get_mut(partition);
                 if let Some(state) = state.filter(|state| state.version == (*epoch, *partition_epoch)) {
@@ -236,7 +230,9 @@ impl ClusterView {
                 let transitions = state.change(version, *leader, in_sync.iter().copied().collect(), entry.time);
                 // A proposal can be committed after the process that caught up has died.
                 let has_opened = |broker: &BrokerId| {
-                    self.opened.iter().any(|(node, logs)| number_of(node) == Some(*broker) && logs.contains(partition))
+                    self.opened
+                        .iter()
+                        .any(|(node, logs)| NodeName::node_id(node) == Some(*broker) && logs.contains(partition))
                 };
                 let was_added = |broker: &BrokerId| had_leader && state.leader.is_some_and(|leader| leader != *broker);
                 let joined = state.in_sync.difference(&before).copied();

@@ -163,7 +163,7 @@ impl RefusalsHaveACause {
         }
         let persistent = series.filter(|one| PERSISTENT <= one.last.since(one.first) && !is_damaged(world));
         if let Some(Series { first, first_event, last, count }) = frequent.or(persistent) {
-            let (name, [first, last]) = (world.name(*client), [first, last].map(|time| time.0 as f64 / 1e9));
+            let (name, [first, last]) = (world.name(*client), [first, last].map(|time| time.seconds()));
             let why = format!(
                 "{request} of {name} for {key} was refused {count} times between {first:.3} s and {last:.3} s, last \
                  with {error}, and nothing explains that"

@@ -192,7 +192,7 @@ impl Invariant for FatalErrorsHaveACause {
                     }
                     return Ok(());
                 }
-                let (name, at) = (before.name(node), entry.time.0 as f64 / 1e9);
+                let (name, at) = (before.name(node), entry.time.seconds());
                 let why = format!("{request} of {name} failed at {at:.3} s with the fatal {error}, but {why}");
                 self.first.get_or_insert((why, Clue::Event(entry.index)));
             }

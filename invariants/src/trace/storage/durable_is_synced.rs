@@ -59,7 +59,7 @@ impl Invariant for DurableIsSynced {
             && let Some(&Audit::NotDurable { partition, ref reason }) = before.audit()
             && !self.is_excused(node, partition, before)
         {
-            let (words, name, at) = (before.words(partition), before.name(node), entry.time.0 as f64 / 1e9);
+            let (words, name, at) = (before.words(partition), before.name(node), entry.time.seconds());
             self.first = Some((format!("{words}: at {at:.3} s {name} {reason}"), Clue::Event(entry.index)));
         }
         Ok(())

@@ -29,7 +29,7 @@ impl TransactionsAreDecidedInTime {
     fn fate(&self, producer: ProducerId, since: Time, world: &World) -> String {
         let of_it = self.decided.get(&producer).and_then(|all| all.iter().find(|(at, ..)| since <= *at));
         let Some((at, node, is_commit)) = of_it else { return "no coordinator has committed or aborted it".into() };
-        let (coordinator, at) = (world.name(*node), at.0 as f64 / 1e9);
+        let (coordinator, at) = (world.name(*node), at.seconds());
         let what = if *is_commit { "committed" } else { "aborted" };
         format!("{coordinator} {what} it at {at:.1} s, but this log never got the marker")
     }

@@ -154,7 +154,7 @@ impl World {
 
     /// The partition of `data/orders-0.<topic id>.<destination's id>-moved/`, the log that a move has replaced.
     pub(crate) fn partition_of_former_log(&self, directory: &str) -> Option<PartitionId> {
-        let log = directory.strip_suffix("-moved/")?.rsplitn(3, '.').nth(2)?;
+        let log = evidence::internal::log_replaced_by_move(directory.strip_suffix('/')?)?;
         self.partition_of(&format!("{log}/"))
     }
 

@@ -50,7 +50,7 @@ impl Failure {
             None => detail,
         });
         let faults = finished.run.entries.iter().filter_map(|entry| match &entry.what {
-            What::FaultBegan { text, .. } => Some(format!("at {:.3} s: {text}", entry.time.0 as f64 / 1e9)),
+            What::FaultBegan { text, .. } => Some(format!("at {:.3} s: {text}", entry.time.seconds())),
             _ => None,
         });
         let replay = finished.run.replay.clone();

@@ -189,7 +189,7 @@ impl fmt::Display for FailedRun {
             None => f.write_str(&explain(&self.finished, &Ok(())))?,
         }
         let mut faults = run.entries.iter().filter_map(|entry| match &entry.what {
-            What::FaultBegan { text, .. } => Some((entry.time.0 as f64 / 1e9, text)),
+            What::FaultBegan { text, .. } => Some((entry.time.seconds(), text)),
             _ => None,
         });
         for (seconds, text) in faults.by_ref().take(FAULTS_SHOWN_MAX) {

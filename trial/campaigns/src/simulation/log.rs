@@ -51,7 +51,7 @@ pub(super) fn capture(replay: &Replay, digest: &str) -> Vec<String> {
 
 fn origin(writer: &mut Writer<'_>) -> fmt::Result {
     let Some(context) = Context::current() else { return Ok(()) };
-    write!(writer, "{:.3} s {}", context.host().world_time().0 as f64 / 1e9, context.name())
+    write!(writer, "{:.3} s {}", context.host().world_time().seconds(), context.name())
 }
 
 impl io::Write for Lines {

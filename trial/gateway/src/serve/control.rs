@@ -41,7 +41,7 @@ pub(super) fn status(
             "replicas": ids(&mut state.replicas.iter().map(|id| id.0)),
         })
     });
-    let seconds = nodes.world.now().0 as f64 / 1e9;
+    let seconds = nodes.world.now().seconds();
     let listed = |id: u32, fault: &str| json!({ "id": id, "fault": fault });
     let mut status = json!({
         "world_seconds": seconds,

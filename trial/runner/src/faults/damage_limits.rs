@@ -178,9 +178,7 @@ pub(super) fn may_lose_a_disk(
 /// The log that a move has left behind. While it exists, the metadata may still have the replica in its directory.
 fn former_log(member: usize, name: &PartitionName, nodes: &Nodes) -> Option<String> {
     let (disk, log) = (nodes.node(member).disk().look(), format!("{}-{}", name.topic, name.index));
-    // The form is `orders-0.<topic id>.<destination's id>-moved`.
-    let is_former =
-        |entry: &String| entry.strip_suffix("-moved").and_then(|rest| rest.rsplitn(3, '.').nth(2)) == Some(&log);
+    let is_former = |entry: &String| evidence::internal::log_replaced_by_move(entry) == Some(&log);
     nodes.log_dirs(member).into_iter().find_map(|root| {
         let entry = disk.list(&root).ok()?.into_iter().find(is_former)?;
         Some(format!("{root}/{entry}"))

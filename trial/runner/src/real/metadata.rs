@@ -24,7 +24,6 @@ use server::Config;
 use sim::SimHost;
 
 use super::CONTROLLER_PORT;
-use crate::view::number_of;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -148,7 +147,8 @@ impl State {
             self.responses.entry(node.into()).or_default();
         }
         let mut logs = response.topics.iter().flat_map(|topic| &topic.partitions);
-        let led = logs.find(|log| log.error_code == NO_ERROR && Some(BrokerId(log.leader_id.0)) == number_of(node));
+        let led =
+            logs.find(|log| log.error_code == NO_ERROR && Some(BrokerId(log.leader_id.0)) == NodeName::node_id(node));
         let Some(log) = led.filter(|log| self.quorum_epoch < Some(LeaderEpoch(log.leader_epoch))) else {
             return Vec::new();
         };

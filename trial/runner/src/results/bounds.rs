@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use evidence::{Entry, History, What};
+use evidence::{Entry, History, NodeName, What};
 use model::sorted::{SortedMap, SortedSet};
 use model::{BrokerId, Event, LeaderEpoch, PartitionId, Time};
 use reports::Run;
@@ -14,7 +14,6 @@ use scenarios::internal::Bounds;
 use scenarios::{Expect, Span};
 
 use crate::results::records::Records;
-use crate::view::number_of;
 
 /// What is counted and timed while the workload goes on.
 #[derive(Debug, Default)]
@@ -112,7 +111,7 @@ pub(crate) fn missed_by_figures(bounds: &Bounds, run: &Run, history: &History) -
 
 impl Measured {
     fn observe(&mut self, entry: &Entry, counts: bool) {
-        let node = number_of(&entry.node.0);
+        let node = NodeName::node_id(&entry.node.0);
         match &entry.what {
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
                 self.down.extend(node);
