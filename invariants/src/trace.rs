@@ -35,8 +35,8 @@ pub(crate) use whereabouts::whereabouts;
 pub use world::Timeouts;
 pub(crate) use world::{Excusable, NodeId, World};
 
-/// One invariant over the trace.
-pub(crate) trait Invariant: Send + CloneBoxed {
+/// One invariant over the trace. A backup of the cluster clones it.
+pub(crate) trait Invariant: Send + dyn_clone::DynClone {
     /// The invariant's name, a sentence.
     fn name(&self) -> &'static str;
 
@@ -85,17 +85,6 @@ pub(crate) trait Invariant: Send + CloneBoxed {
     /// Details of what was excused, if the excuses alone do not say enough.
     fn allowed(&self) -> Option<String> {
         None
-    }
-}
-
-/// `Clone` for invariants behind a `dyn`: a backup of the cluster copies them too.
-pub(crate) trait CloneBoxed {
-    fn clone_boxed(&self) -> Box<dyn Invariant>;
-}
-
-impl<P: Invariant + Clone + 'static> CloneBoxed for P {
-    fn clone_boxed(&self) -> Box<dyn Invariant> {
-        Box::new(self.clone())
     }
 }
 

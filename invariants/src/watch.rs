@@ -327,7 +327,7 @@ impl Watch {
     }
 
     fn take_backup(&mut self, entry: &Entry) {
-        let invariants = self.invariants.iter().map(|watched| watched.invariant.clone_boxed()).collect();
+        let invariants = self.invariants.iter().map(|watched| dyn_clone::clone_box(&*watched.invariant)).collect();
         let mut backup = Watch::of(invariants, self.expectations.clone());
         backup.world = self.world.clone();
         backup.convergence.invariant = self.convergence.invariant.clone();

@@ -68,7 +68,7 @@ pub mod internal {
     pub use crate::page::lab::{LabChange, LabEvent, lab_page, record_name};
     pub use crate::page::stage::{METADATA, Message, RECORDS, Wire, plain_fault};
     pub use crate::page::{GAME_SCRIPT, PROGRESS_SCRIPT, STAGE_STYLE, run_page_with, stage_data};
-    pub use crate::screen::story;
+    pub use crate::screen::{story, wrapped};
     pub use crate::service::{Figure, Service};
     pub use crate::sweep::{Cell, Remedy, SeedResult, Sweep};
 }

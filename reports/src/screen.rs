@@ -215,7 +215,7 @@ fn list(text: &mut String, items: Vec<String>) {
 }
 
 /// Breaks lines at spaces only, so that names and paths can be copied.
-pub(crate) fn wrapped(text: &str, first: &str, others: &str) -> String {
+pub fn wrapped(text: &str, first: &str, others: &str) -> String {
     let options = Options::new(COLUMNS)
         .initial_indent(first)
         .subsequent_indent(others)

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use roles::controller::{
     BrokerSetting, CLIENT_METRICS_SETTINGS, DYNAMIC_KEYS, GROUP_SETTINGS, TOPIC_SETTINGS, TopicSetting,
 };
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 use crate::keys::{Key, Shape, Unit, keys};
 use crate::values::{Form, write};
@@ -109,9 +110,13 @@ pub fn example() -> String {
         "# The configuration of one node: every key with its default.\n\
          # Start the node with: broker serve --config FILE\n",
     );
+    let at_spaces = Options::new(118)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .wrap_algorithm(WrapAlgorithm::FirstFit);
     for key in &keys().collect::<Vec<_>>() {
         text.push('\n');
-        for line in wrapped(key.means, 118) {
+        for line in textwrap::wrap(key.means, &at_spaces) {
             let _ = writeln!(text, "# {line}");
         }
         let _ = writeln!(text, "# {}.", takes(&Form::of(key)).replace('`', "\""));
@@ -204,20 +209,4 @@ fn sample(key: &Key) -> String {
         _ => "\"\"",
     };
     write(key, &Config::default()).unwrap_or_else(|| stands_for.into())
-}
-
-/// `text` in lines of at most `width` bytes.
-fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split_whitespace() {
-        match lines.last_mut() {
-            Some(line) if line.is_empty() => line.push_str(word),
-            Some(line) if line.len() + 1 + word.len() <= width => {
-                line.push(' ');
-                line.push_str(word);
-            }
-            _ => lines.push(word.into()),
-        }
-    }
-    lines
 }

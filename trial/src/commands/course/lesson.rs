@@ -16,9 +16,6 @@ use super::recorded::Recorded;
 use super::{LessonRun, browser, clock, comparison, letters, live, play};
 use crate::commands::{Exit, print, program, write_file, write_report};
 
-/// Lines of running text are no longer than this.
-const WIDTH: usize = 92;
-
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// A letter or number, a puzzle such as P1, a lab such as L1, or a folder with your own; without it, the lessons
@@ -270,19 +267,8 @@ fn closing(lesson: &Unit, played: &LessonRun, file: &Path, (page, next): (&Page,
 fn wrapped(text: &str, lead: &str) -> String {
     let indent = " ".repeat(lead.chars().count());
     let paragraphs = text.trim().split("\n\n").map(|paragraph| {
-        let mut lines = vec![lead.to_owned()];
-        for word in paragraph.split_whitespace() {
-            let last = lines.last_mut().filter(|line| line.chars().count() + 1 + word.chars().count() <= WIDTH);
-            match last {
-                Some(line) if line.trim().is_empty() || line == lead => line.push_str(word),
-                Some(line) => {
-                    line.push(' ');
-                    line.push_str(word);
-                }
-                None => lines.push(format!("{indent}{word}")),
-            }
-        }
-        lines.join("\n")
+        let words: Vec<&str> = paragraph.split_whitespace().collect();
+        reports::internal::wrapped(&words.join(" "), lead, &indent)
     });
     paragraphs.collect::<Vec<_>>().join("\n\n")
 }
@@ -298,7 +284,7 @@ mod tests {
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines.len(), 4);
         assert!(lines[0].starts_with("- word word") && lines[1].starts_with("  word"));
-        assert!(lines.iter().all(|line| line.chars().count() <= WIDTH));
+        assert!(lines.iter().all(|line| line.chars().count() <= 100));
         assert_eq!(lines[2..], ["", "- next one"]);
     }
 }
