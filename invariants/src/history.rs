@@ -33,10 +33,11 @@ mod values;
 use evidence::Table;
 
 pub(crate) use anomaly::{Anomaly, Terms};
-pub use anomaly::{Gravity, NEEDS_MORE_THAN_SENDS_AND_POLLS};
+pub use anomaly::{Gravity, NEEDS_MORE_THAN_SENDS_AND_POLLS, RECORDS_SURVIVE};
 pub(crate) use available_after_healing::Calm;
 pub(crate) use case::Case;
 pub use case::{Finding, Report};
+pub use groups_settle::NAME as GROUPS_SETTLE;
 pub use impact::{Impact, impact};
 pub(crate) use results::input_of;
 

@@ -32,6 +32,7 @@ pub use watch::{Expectations, Watch};
 pub mod internal {
     pub use crate::history::available_after_healing::{PAUSE, Waits, waits};
     pub use crate::history::case::DETAIL_MAX;
+    pub use crate::history::{GROUPS_SETTLE, RECORDS_SURVIVE};
     pub use crate::ledger::{
         Failure, Figures, Loss, Reading, Service, Skip, Stall, Step, Unread, Wait, Writing, deleted_topic, story,
         totals,

@@ -362,21 +362,11 @@ impl Watch {
     /// As [`Watch::table`].
     pub fn finish(self, history: &History) -> Result<Vec<Verdict>, HistoryError> {
         let table = self.table(history)?;
-        Ok(self.finish_with(history, &table))
+        Ok(self.finish_with_excuses(history, &table).0)
     }
 
-    /// Like `finish`, for a caller that already has the [`Watch::table`].
-    pub fn finish_with(self, history: &History, table: &Table) -> Vec<Verdict> {
-        self.finish_with_clues(history, table).0
-    }
-
-    /// The same, with what [`trace_back`](crate::trace_back) needs for the violations.
-    pub fn finish_with_clues(self, history: &History, table: &Table) -> (Vec<Verdict>, Clues) {
-        let (verdicts, clues, _) = self.finish_with_excuses(history, table);
-        (verdicts, clues)
-    }
-
-    /// The same, with every excuse that the run has used.
+    /// Like `finish`, for a caller that already has the [`Watch::table`]. Also returns what
+    /// [`trace_back`](crate::trace_back) needs for the violations, and every excuse that the run has used.
     pub fn finish_with_excuses(self, history: &History, table: &Table) -> (Vec<Verdict>, Clues, Vec<Excused>) {
         let (mut clues, mut excused) = (Clues::new(), [&self.avoided[..], &self.excused_stops].concat());
         let mut verdicts: Vec<Verdict> =

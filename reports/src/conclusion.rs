@@ -7,6 +7,7 @@ use std::fmt;
 use evidence::internal::Note;
 use evidence::{Excuse, History, What};
 use invariants::Outcome;
+use invariants::internal::RECORDS_SURVIVE;
 use model::Event;
 use model::sorted::SortedSet;
 use scenarios::Reach;
@@ -276,7 +277,7 @@ pub(crate) fn sentence(text: &str) -> String {
 }
 
 fn survival(run: &Run) -> String {
-    let survive = run.verdicts.iter().find(|verdict| verdict.promise == "acknowledged records survive");
+    let survive = run.verdicts.iter().find(|verdict| verdict.promise == RECORDS_SURVIVE);
     let is_all_checked = !run.scenario.changes.iter().any(|change| change.loses_topic())
         && !run.reached.contains(&Reach::BackupRestored);
     match survive.map(|verdict| verdict.outcome) {

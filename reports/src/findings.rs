@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use evidence::{Annotation, Entry, Harm, History, Key, OperatorStep, Table, What};
-use invariants::internal::{Figures, waits};
+use invariants::internal::{Figures, RECORDS_SURVIVE, waits};
 use invariants::{Impact, Outcome, impact};
 use model::remote::RemoteEvent;
 use model::sorted::{SortedMap, SortedSet};
@@ -345,7 +345,7 @@ impl Analysis<'_> {
     /// Invariants that no claim excuses. That records survive is told by the losses.
     fn violations(&self, is_lost: bool) -> Vec<Finding> {
         let broken = self.run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken);
-        let broken = broken.filter(|verdict| !(is_lost && verdict.promise == "acknowledged records survive"));
+        let broken = broken.filter(|verdict| !(is_lost && verdict.promise == RECORDS_SURVIVE));
         let finding = |verdict: &invariants::Verdict| {
             let detail = verdict.detail.split(['\n', ';']).next().unwrap_or_default();
             let what = format!("Violated: {}: {}", crate::title(verdict.promise), first_case(detail));

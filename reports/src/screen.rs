@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use evidence::{Excuse, History};
-use invariants::internal::Figures;
+use invariants::internal::{Figures, RECORDS_SURVIVE};
 use invariants::{Outcome, Verdict};
 use model::Time;
 use scenarios::Reach;
@@ -32,9 +32,6 @@ const SERVICE_ROWS_MAX: usize = 6;
 
 /// Lines of one explanation. Some details list every lost record; the table of invariants has them in full.
 const EXPLANATION_LINES_MAX: usize = 4;
-
-/// The invariant that an overview always shows.
-const DURABILITY: &str = "acknowledged records survive";
 
 /// What was run, its key events, how many invariants held, and the run's totals.
 pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
@@ -157,7 +154,7 @@ impl Conclusion {
 /// One row for durability, and the number of other invariants with each verdict.
 fn invariants(run: &Run) -> String {
     let (durability, others): (Vec<&Verdict>, Vec<&Verdict>) =
-        run.verdicts.iter().partition(|verdict| verdict.promise == DURABILITY);
+        run.verdicts.iter().partition(|verdict| verdict.promise == RECORDS_SURVIVE);
     let mut text = String::new();
     for Verdict { promise, outcome, detail, .. } in durability {
         let _ = writeln!(text, "{}", shortened(format!("{promise}  {outcome}  {detail}").trim_end()));
@@ -174,7 +171,7 @@ fn invariants(run: &Run) -> String {
     ];
     let counts: Vec<String> = labels.into_iter().filter_map(counted).collect();
     if !counts.is_empty() {
-        let _ = writeln!(text, "{:width$}  {}", "other invariants", counts.join(", "), width = DURABILITY.len());
+        let _ = writeln!(text, "{:width$}  {}", "other invariants", counts.join(", "), width = RECORDS_SURVIVE.len());
     }
     let excuses: Vec<&str> = run.excuses().into_iter().map(Excuse::name).collect();
     if !excuses.is_empty() {

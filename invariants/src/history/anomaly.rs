@@ -56,6 +56,9 @@ invariants! {
     OWNER = "a partition has one owner in its group", by "partition assignments";
 }
 
+/// The key of the invariant that no acknowledged record is lost.
+pub const RECORDS_SURVIVE: &str = SURVIVE.name;
+
 /// Invariants that only transactions, group members or administrators give evidence for.
 pub const NEEDS_MORE_THAN_SENDS_AND_POLLS: &[&str] =
     &[DELETED.name, WHOLE.name, RESULTS.name, CIRCLES.name, COMMITS.name, OWNER.name];

@@ -22,7 +22,8 @@ use super::available_after_healing::Calm;
 use crate::ledger::Ledger;
 use crate::{Clue, Clues, Verdict};
 
-const NAME: &str = "a group settles, and every partition has an owner";
+/// The key of this invariant.
+pub const NAME: &str = "a group settles, and every partition has an owner";
 
 /// Longer than a member's JoinGroup timeout: the poll interval plus 5 s, as in Kafka's clients. Only that timeout tells
 /// a member that its coordinator has lost power.

@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use invariants::Outcome;
+use invariants::internal::RECORDS_SURVIVE;
 use miette::{IntoDiagnostic, bail, miette};
 use model::Bug;
 use reports::Run;
@@ -217,12 +218,11 @@ impl Position {
 
 /// The violated invariants, without those that only repeat another one's finding. The game's `own` is the first.
 fn worth_naming<'a>(run: &'a Run, own: Option<&str>) -> impl Iterator<Item = &'a str> {
-    const LOSS: &str = "acknowledged records survive";
     // After a loss, other records get the same offsets, which these take for a change of order.
     const ORDER: [&str; 2] = ["order within a partition", "appends keep real-time order"];
-    let has_loss = violated(run).any(|key| key == LOSS);
+    let has_loss = violated(run).any(|key| key == RECORDS_SURVIVE);
     let mut keys = Vec::from_iter(violated(run).filter(|key| own == Some(key) || !(has_loss && ORDER.contains(key))));
-    keys.sort_by_key(|key| (own != Some(key), *key != LOSS));
+    keys.sort_by_key(|key| (own != Some(key), *key != RECORDS_SURVIVE));
     // What the settings allow is one event, however many invariants notice it.
     let is_broken = |key: &str| run.verdicts.iter().any(|one| one.promise == key && one.outcome == Outcome::Broken);
     keys.into_iter().enumerate().filter(move |(place, key)| *place == 0 || is_broken(key)).map(|(_, key)| key)

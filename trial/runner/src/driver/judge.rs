@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use evidence::internal::Note;
 use evidence::{Excuse, Excused, History, Recorder, Table};
-use invariants::internal::{deleted_topic, totals};
+use invariants::internal::{GROUPS_SETTLE, RECORDS_SURVIVE, deleted_topic, totals};
 use invariants::{Clue, Outcome, Verdict, Watch};
 use model::sorted::SortedSet;
 use model::{Time, TopicId, coverage};
@@ -134,13 +134,13 @@ pub(super) fn judge(
             *verdict = earlier;
         }
     }
-    let settles = verdicts.iter_mut().find(|one| one.promise == "a group settles, and every partition has an owner");
+    let settles = verdicts.iter_mut().find(|one| one.promise == GROUPS_SETTLE);
     if let Some((verdict, group)) = settles.zip(shared_group) {
         verdict.outcome = Outcome::Unknown;
         verdict.detail = format!("the history lacks the assignments of the applications in group {group}");
     }
     if let Some(ending) = excuses.iter().find(|one| one.excuse.ends_the_run()) {
-        let is_survival = |one: &&mut Verdict| one.promise == "acknowledged records survive";
+        let is_survival = |one: &&mut Verdict| one.promise == RECORDS_SURVIVE;
         for verdict in verdicts.iter_mut().filter(is_survival).filter(|one| one.outcome == Outcome::Kept) {
             verdict.outcome = Outcome::Unknown;
             verdict.detail = match ending.excuse {
@@ -233,8 +233,7 @@ fn violations_before(end: Time, history: &History, notes: &[Note], invariants: &
     let operations = history.operations.iter().take_while(|line| line.time < Some(end)).cloned().collect();
     let earlier = History { claims: history.claims.clone(), operations, holes: history.holes.clone() };
     // Without the final read, only a trace can show that a record is lost.
-    let is_certain =
-        |verdict: &Verdict| verdict.outcome == Outcome::Broken && verdict.promise != "acknowledged records survive";
+    let is_certain = |verdict: &Verdict| verdict.outcome == Outcome::Broken && verdict.promise != RECORDS_SURVIVE;
     invariants
         .judge_start(&earlier, &tabulate(invariants, &earlier, notes, &mut Vec::new()))
         .into_iter()

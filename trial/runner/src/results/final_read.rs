@@ -4,7 +4,7 @@
 
 use evidence::{Action, Annotation, Entry, History, Key, MicroOperation, NodeName, Operation, Process, Table};
 use invariants::Outcome;
-use invariants::internal::Figures;
+use invariants::internal::{Figures, RECORDS_SURVIVE};
 use model::sorted::{SortedMap, SortedSet};
 use reports::Run;
 use scenarios::{Change, Scenario};
@@ -33,7 +33,7 @@ pub(crate) fn judge(run: &mut Run, history: &History, last_reader: Option<u64>) 
     let is_judged = count <= losses.map(|loss| loss.records).sum();
     let is_allowed =
         is_judged || Table::of(history).is_ok_and(|table| invariants::impact(&table).loss_allowed_by.is_some());
-    if let Some(verdict) = run.verdicts.iter_mut().find(|verdict| verdict.promise == "acknowledged records survive") {
+    if let Some(verdict) = run.verdicts.iter_mut().find(|verdict| verdict.promise == RECORDS_SURVIVE) {
         verdict.outcome = verdict.outcome.max(if is_allowed { Outcome::Allowed } else { Outcome::Broken });
         verdict.detail = format!("the final read lacks {count} of them");
     }
