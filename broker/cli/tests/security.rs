@@ -75,7 +75,7 @@ fn a_secured_cluster_serves_a_user_only_what_the_acls_allow() {
     assert!(soon(1, || call("admin", "acl explain alice Write --topic orders", "")).contains("may not Write"));
     admin("acl add --allow alice --operation Write --topic orders");
     soon(0, || call("alice", "produce orders", "allowed"));
-    assert_eq!(soon(0, || call("alice", "consume orders", "")), "allowed\n1 records read\n");
+    assert_eq!(soon(0, || call("alice", "consume orders", "")), "allowed\n1 record read\n");
     admin("acl add --deny * --operation All --topic orders");
     admin("quota set --user alice producer_byte_rate=1000");
     cluster.stop();

@@ -28,11 +28,12 @@ pub enum Gravity {
 #[derive(Debug)]
 pub(crate) struct Invariant {
     pub(crate) name: &'static str,
-    pub(crate) evidence: &'static str,
+    /// The noun that is counted, and the words after it.
+    pub(crate) evidence: (&'static str, &'static str),
 }
 
 macro_rules! invariants {
-    ($($ident:ident = $name:literal, by $evidence:literal;)+) => {
+    ($($ident:ident = $name:literal, by $evidence:expr;)+) => {
         $(pub(crate) static $ident: Invariant = Invariant { name: $name, evidence: $evidence };)+
         /// All of them, in the order in which they are reported.
         pub(crate) static INVARIANTS: &[&Invariant] = &[$(&$ident,)+];
@@ -40,20 +41,20 @@ macro_rules! invariants {
 }
 
 invariants! {
-    SURVIVE = "acknowledged records survive", by "acknowledged records";
-    ORDER = "order within a partition", by "offsets and client operations";
-    INVENTED = "no invented or altered record", by "records read";
-    DUPLICATE = "no duplicate when nothing was retried", by "records read";
-    REFUSED = "refused records stay away", by "records read";
-    OFFSETS = "acknowledged offsets are true", by "acknowledged records that were read";
-    REAL_TIME = "appends keep real-time order", by "pairs of adjacent records";
-    ENDS = "the end of a log is never stale", by "end offset lookups";
-    DELETED = "deleted records stay deleted", by "reads and lookups after a deletion";
-    WHOLE = "transactions are whole", by "transactions";
-    RESULTS = "each input has one result", by "pipeline inputs";
-    CIRCLES = "transactions never depend on each other in a circle", by "transactions that wrote";
-    COMMITS = "committed offsets stay committed", by "offset lookups after a commit";
-    OWNER = "a partition has one owner in its group", by "partition assignments";
+    SURVIVE = "acknowledged records survive", by ("acknowledged record", "");
+    ORDER = "order within a partition", by ("check", " of offsets and client operations");
+    INVENTED = "no invented or altered record", by ("record", " read");
+    DUPLICATE = "no duplicate when nothing was retried", by ("record", " read");
+    REFUSED = "refused records stay away", by ("record", " read");
+    OFFSETS = "acknowledged offsets are true", by ("acknowledged record", " read");
+    REAL_TIME = "appends keep real-time order", by ("pair", " of adjacent records");
+    ENDS = "the end of a log is never stale", by ("end offset lookup", "");
+    DELETED = "deleted records stay deleted", by ("check", " of reads and lookups after a deletion");
+    WHOLE = "transactions are whole", by ("transaction", "");
+    RESULTS = "each input has one result", by ("pipeline input", "");
+    CIRCLES = "transactions never depend on each other in a circle", by ("transaction", " that wrote");
+    COMMITS = "committed offsets stay committed", by ("offset lookup", " after a commit");
+    OWNER = "a partition has one owner in its group", by ("partition assignment", "");
 }
 
 /// The key of the invariant that no acknowledged record is lost.

@@ -6,6 +6,7 @@ use evidence::history::{Moment, Row, Sent, Table};
 use evidence::{Excuse, Excused, Key};
 use model::Offset;
 use model::sorted::SortedMap;
+use model::text::counted;
 
 use serde::Serialize;
 
@@ -245,7 +246,8 @@ fn verdict(invariant: &Invariant, tally: &Tally, findings: &[&Finding]) -> Verdi
     } else if *judged == 0 && *unjudged == 0 {
         sentences.push("no evidence in this history".into());
     } else {
-        sentences.push(format!("{judged} {}", invariant.evidence));
+        let (noun, rest) = invariant.evidence;
+        sentences.push(counted(judged, noun) + rest);
         if 0 < *unjudged {
             sentences.push(format!("{unjudged} not checked, because no consumer tried to read them afterwards"));
         }

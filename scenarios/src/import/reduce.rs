@@ -6,6 +6,7 @@
 //! 4. One partition for each leader and racks of the followers.
 
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 
 use super::topology::Topology;
 use super::{ImportError, Input, some_of};
@@ -103,8 +104,8 @@ impl Reduced {
     }
 
     fn size(&self) -> String {
-        let topics = if self.topics.len() == 1 { "1 topic".into() } else { format!("{} topics", self.topics.len()) };
-        format!("{} brokers, {topics} and {} partitions", self.topology.brokers.len(), self.partitions())
+        let (brokers, topics) = (counted(self.topology.brokers.len(), "broker"), counted(self.topics.len(), "topic"));
+        format!("{brokers}, {topics} and {}", counted(self.partitions(), "partition"))
     }
 
     /// Followers with the same `kind` count as the same.

@@ -90,7 +90,7 @@ fn a_stall_names_the_request_and_its_timeout() {
     let mut session = billing(&["a"]);
     session.exchange(5, &JoinGroupRequest::default().with_session_timeout_ms(45_000), None);
     let text = audit::report::text(&session.wait(30).judge(AT_LEAST_ONCE).0);
-    assert!(text.starts_with("stall: 1 of the 2 records of orders were not processed\n"), "{text}");
+    assert!(text.starts_with("stall: 1 of the 2 records of orders was not processed\n"), "{text}");
     assert!(
         text.contains("shop in process 1 waited 32.0 s from 0.0 s for the response to JoinGroup from broker 1"),
         "{text}"

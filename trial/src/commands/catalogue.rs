@@ -2,6 +2,7 @@
 
 use clap::Args;
 use miette::miette;
+use model::text::counted;
 use scenarios::{INVARIANTS, catalogue};
 
 use super::{Exit, print, program};
@@ -39,7 +40,8 @@ pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
         lines.iter().for_each(|(name, title)| print(&format!("  {name}\n      {title}\n")));
     }
     let count: usize = found.iter().map(|(_, lines)| lines.len()).sum();
-    print(&format!("\n{count} scenarios; {program} run NAME runs one. For a guided course: {program} lesson\n"));
+    let count = counted(count, "scenario");
+    print(&format!("\n{count}; {program} run NAME runs one. For a guided course: {program} lesson\n"));
     Ok(Exit::AsExpected)
 }
 

@@ -69,7 +69,7 @@ fn copier(more: &str, times: usize) -> Simulation {
 fn a_pipeline_needs_input_and_one_output_for_each() {
     copier("", 1).application("shop", write_order).run(1).unwrap();
     assert_fails(copier("", 2).application("shop", write_order), &["violated: duplicate-output"]);
-    assert_fails(copier("", 0).application("shop", write_order), &["1 of the 1 records of orders were not processed"]);
+    assert_fails(copier("", 0).application("shop", write_order), &["the only record of orders was not processed"]);
     assert!(copier("", 1).fuzz(1..=1).unwrap_err().to_string().contains("orders has no records"));
 }
 

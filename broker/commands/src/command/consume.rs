@@ -14,6 +14,7 @@ use client::{
 use host::Host;
 use host::real::RealHost;
 use model::sorted::SortedMap;
+use model::text::counted;
 use model::{Offset, Timestamp};
 use tokio::signal::unix::{SignalKind, signal};
 use toml::value::Datetime;
@@ -170,7 +171,7 @@ impl Consume {
             };
             reading.consumer.assign(chosen.into_iter().map(|partition| (partition, from.0)));
             let result = reading.run().await;
-            eprintln!("{} records read", reading.read);
+            eprintln!("{} read", counted(reading.read, "record"));
             result
         })
     }
@@ -248,7 +249,7 @@ async fn in_group(
     // After SIGHUP the terminal is gone, and printing to it fails.
     consumer.close().await;
     let rest = if unwritten.is_empty() { "" } else { "; the group will read again whatever was printed after them" };
-    let _unheard = writeln!(std::io::stderr(), "{read} records read{rest}");
+    let _unheard = writeln!(std::io::stderr(), "{} read{rest}", counted(read, "record"));
     result
 }
 

@@ -11,6 +11,7 @@ use host::Host;
 use host::real::RealHost;
 use model::BrokerId;
 use model::sorted::SortedSet;
+use model::text::counted;
 
 use super::cluster_access::{ClusterAccess, find_topic, refused};
 use crate::failure::Failure;
@@ -144,9 +145,7 @@ impl Start {
             admin.throttle(&targets, bytes_per_second).await.map_err(refused)?;
         }
         admin.reassign(&targets).await.map_err(refused)?;
-        let count = targets.len();
-        let noun = if count == 1 { "partition" } else { "partitions" };
-        super::print(&format!("moving {count} {noun} of {name}\n"))?;
+        super::print(&format!("moving {} of {name}\n", counted(targets.len(), "partition")))?;
         match (wait, throttle) {
             (false, None) => Ok(()),
             (false, Some(_)) => {

@@ -11,6 +11,7 @@
 
 use evidence::{Annotation, Effect, Entry, Excuse, OperatorStep, What};
 use model::sorted::{SortedMap, SortedSet};
+use model::text::counted;
 use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, Offset, PartitionId, Time};
 
 use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
@@ -231,9 +232,6 @@ impl Invariant for ElectedLeaderIsComplete {
 
     fn allowed(&self) -> Option<String> {
         let (unclean, lost) = (self.unclean, self.lost);
-        (0 < unclean).then(|| {
-            let elections = if unclean == 1 { "election" } else { "elections" };
-            format!("{unclean} {elections} lost {lost} committed offsets")
-        })
+        (0 < unclean).then(|| format!("{} lost {}", counted(unclean, "election"), counted(lost, "committed offset")))
     }
 }

@@ -303,7 +303,7 @@ impl Findings {
 /// One line for a new kind of failure.
 pub(crate) fn line(reason: &Reason, shrunk: &ShrunkFailure) -> String {
     let ShrunkFailure { faults_before, faults, replay } = shrunk;
-    format!("{reason}: shrunk from {faults_before} faults to {faults}\n  {replay}")
+    format!("{reason}: shrunk from {} to {faults}\n  {replay}", counted(faults_before, "fault"))
 }
 
 /// Simulated time in a unit that fits.

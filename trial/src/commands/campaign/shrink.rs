@@ -7,6 +7,7 @@ use campaigns::workers::Shrinker;
 use clap::Args;
 use miette::miette;
 use model::Bug;
+use model::text::counted;
 use trial::ShrinkLimits;
 
 use crate::commands::run::input::{Flags, Input};
@@ -73,10 +74,11 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     let folder = arguments.out.join(format!("{stem}-small"));
     let replay = shrinker.keep(&small, &folder)?;
     print(&format!(
-        "{}\nshrunk    from {before} faults to {}, in {} runs\n\n{}\nreplay    {}\n",
+        "{}\nshrunk    from {} to {}, in {}\n\n{}\nreplay    {}\n",
         small.reason,
+        counted(before, "fault"),
         small.scenario.all_faults().len(),
-        small.runs,
+        counted(small.runs, "run"),
         small.scenario.to_toml(),
         replay
     ));

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use audit::report::{TestCase, junit_with_skipped};
+use model::text::counted;
 use scenarios::internal::{Lab, Stage};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -115,8 +116,7 @@ impl Graded<'_> {
     pub(super) fn line(&self) -> String {
         let (name, seconds) = (&self.stage.name, self.time.as_secs_f64());
         match (&self.outcome, self.seeds.end - self.seeds.start) {
-            (Outcome::Passed, 1) => format!("passed   {name} (1 seed, {seconds:.1} s)\n"),
-            (Outcome::Passed, count) => format!("passed   {name} ({count} seeds, {seconds:.1} s)\n"),
+            (Outcome::Passed, count) => format!("passed   {name} ({}, {seconds:.1} s)\n", counted(count, "seed")),
             (Outcome::Failed(_), _) => format!("FAILED   {name}\n"),
             (Outcome::Skipped, _) => format!("skipped  {name}\n"),
         }

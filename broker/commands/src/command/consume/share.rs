@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::ValueEnum;
 use client::{AcknowledgeType, ClientError, ShareConfig, ShareConsumer, TopicPartition};
 use host::real::RealHost;
+use model::text::counted;
 
 use super::{Lines, POLL};
 use crate::failure::Failure;
@@ -58,7 +59,7 @@ pub(super) async fn consume(
         result = work => result,
     };
     warn(consumer.close().await);
-    eprintln!("{read} records read");
+    eprintln!("{} read", counted(read, "record"));
     result
 }
 

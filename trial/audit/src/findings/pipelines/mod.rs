@@ -190,8 +190,11 @@ pub(super) fn judge(
     let is_slow = has_source && is_working && 0 < unprocessed;
     judged.missed = is_slow.then(|| sources::too_slow(input, unprocessed));
     let all: usize = inputs.values().map(Vec::len).sum();
-    judged.unprocessed = (unprocessed > 0 && !is_slow)
-        .then(|| format!("{unprocessed} of the {all} records of {input} were not processed"));
+    judged.unprocessed = (unprocessed > 0 && !is_slow).then(|| match (unprocessed, all) {
+        (1, 1) => format!("the only record of {input} was not processed"),
+        (1, _) => format!("1 of the {all} records of {input} was not processed"),
+        _ => format!("{unprocessed} of the {all} records of {input} were not processed"),
+    });
     let (too_few, too_many) = match (*pipeline.times.start(), *pipeline.times.end()) {
         (..=1, 1) => ("without an output".into(), "one output".into()),
         (min, max) => (format!("with fewer than {}", counted(min.max(1), "output")), counted(max, "output")),
