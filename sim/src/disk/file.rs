@@ -121,8 +121,8 @@ impl host::File for SimFile {
         if 0 < refused { Err(state.no_space()) } else { Ok(()) }
     }
 
-    /// Refuses rotted bytes. Neither Kafka nor this broker verifies what it sends this way, and the receiver's checksum
-    /// does not cover a batch's offset, so no invariant could hold for them.
+    /// Refuses rotted bytes. They can rot after the broker has verified them, and the receiver's checksum does not
+    /// cover a batch's offset, so no invariant could hold for them.
     fn range(&self, position: u64, length: usize) -> Option<FileRange> {
         let has_rotted = |file: &SimFile, position, length| file.0.inode.lock().has_rotted(position, length);
         if has_rotted(self, position, length) {
