@@ -659,3 +659,8 @@ fn a_follower_may_refuse_an_offset_whose_upload_it_does_not_know() {
 fn a_paused_leader_may_ask_to_expire_uploads_that_were_discarded() {
     assert_passes(include_str!("found/paused-leader-expires-discarded-uploads.toml"));
 }
+
+#[test]
+fn a_producer_may_start_over_at_a_replica_that_was_reset_to_its_own_end() {
+    assert_passes(include_str!("found/producer-starts-over-after-a-reset-at-the-log-end.toml"));
+}

@@ -189,6 +189,13 @@ impl ProducerStateIsItsRebuild {
         }
     }
 
+    /// The replica continues with an empty log at `to`, and without any producer.
+    fn reset(&mut self, partition: PartitionId, node: NodeId, to: Offset) {
+        *self.log(partition, node) = Log::default();
+        let skipped = self.skipped.entry(partition).or_default();
+        *skipped = to.max(*skipped);
+    }
+
     fn log(&mut self, partition: PartitionId, node: NodeId) -> &mut Log {
         self.logs.entry((partition, node)).or_default()
     }
@@ -373,15 +380,12 @@ impl Invariant for ProducerStateIsItsRebuild {
                     log.recover_empty(log_start);
                 }
             }
-            Event::LogBegunAnew { partition, .. } => _ = self.logs.insert((partition, node), Log::default()),
+            Event::LogBegunAnew { partition, to } => self.reset(partition, node, to),
             Event::LogStartAdvanced { partition, to, .. } => {
-                let log = self.log(partition, node);
                 if before.replica(partition, node).is_some_and(|replica| replica.end < to) {
-                    *log = Log::default();
-                    let skipped = self.skipped.entry(partition).or_default();
-                    *skipped = to.max(*skipped);
+                    self.reset(partition, node, to);
                 } else {
-                    log.begins_at(to);
+                    self.log(partition, node).begins_at(to);
                 }
             }
             Event::ProducersListed { ref producers, .. } => self.listed = Some(producers.clone()),
