@@ -173,6 +173,16 @@ impl History {
         text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
     }
 
+    /// Removes the notes, so that the operations can be merged into another history without them.
+    #[doc(hidden)]
+    pub fn take_notes(&mut self) -> Vec<Note> {
+        let notes = self.notes();
+        for line in &mut self.operations {
+            line.rebalance_log = own_log(line.rebalance_log.as_ref()).cloned();
+        }
+        notes
+    }
+
     /// Call it after the last change to the operations.
     #[doc(hidden)]
     pub fn set_notes(&mut self, notes: &[Note]) {

@@ -115,10 +115,10 @@ pub(super) fn judge(
     missed.extend(missed_by_consumers);
 
     // Only now, because the scenario's expectations are about its own clients.
-    if let Some((external, untrimmed)) = to_merge {
+    if let Some((mut external, untrimmed)) = to_merge {
         (history, notes) = untrimmed;
         invariants.lower_acks(external.claims.acks);
-        notes.extend(external.notes());
+        notes.extend(external.take_notes());
         history.merge(external.operations);
         let process = evidence::Process::Name(audit::internal::FINAL_READ.into());
         notes.push(Note::Process { process, client: tasks::AUDITOR.into() });

@@ -56,6 +56,7 @@ fn a_dropped_response_duplicates_only_without_idempotence_live_and_in_the_replay
         assert!(printed.contains("the same digest") && printed.contains(verdict), "{printed}");
         assert!(printed.contains("records   3 acknowledged") && replayed.status.code() == Some(code), "{printed}");
         assert_eq!(printed.contains("value b to orders/0"), !is_idempotent, "{printed}");
+        assert_eq!(printed.contains("- 1 record is more than once in orders/0"), !is_idempotent, "{printed}");
     }
 }
 
