@@ -227,9 +227,10 @@ impl<'a> Counter<'a> {
         Counter { case, table, ledger: &case.ledger, is_workload: workload_records(case), retried, duplicated_by_retry }
     }
 
-    /// True if the producer gave this record up.
+    /// True if the producer gave this record up. In a run that ended early, it may still have been waiting.
     pub(super) fn has_failed(&self, row: &Row, sent: Sent) -> bool {
-        row.kind == Kind::Send && !has_succeeded(row, sent) && !self.retried.contains(&sent.record)
+        let may_wait = row.told.is_none() && self.ledger.is_cut_short(row, sent);
+        row.kind == Kind::Send && !has_succeeded(row, sent) && !self.retried.contains(&sent.record) && !may_wait
     }
 
     fn sends_of(&self, row: &'a Row) -> impl Iterator<Item = Sent> {

@@ -50,6 +50,15 @@ fn figure(finished: &Finished, pointer: &str) -> f64 {
 }
 
 #[test]
+fn a_send_that_is_under_way_when_a_violation_ends_the_run_has_not_failed() {
+    let options = Options { plant: Bug::named("ack-before-replication"), ..Options::default() };
+    let text = format!("{LEADER_CRASHES}producers = [{{ topic = 'orders', for = '3s' }}]");
+    let finished = Runner::new(&parse(&text)).options(&options).run(1);
+    assert_eq!(outcome(&finished, "acks are honest"), Outcome::Broken);
+    assert_eq!(reports::records_json(&finished.history)["failed"], serde_json::json!([]));
+}
+
+#[test]
 fn a_weak_producer_excuses_no_loss_of_another_in_the_run_or_in_its_exported_history() {
     let producers = "producers = [{ topic = 'orders', for = '3s' }, { topic = 'orders', acks = '0', for = '100ms' }]";
     let finished = with_bug("ack-before-replication", &format!("{LEADER_CRASHES}{producers}"));
