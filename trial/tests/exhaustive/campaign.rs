@@ -107,6 +107,15 @@ fn interrupt(child: &Child) {
 }
 
 #[test]
+fn a_resumed_campaign_reports_the_time_of_all_its_seeds() {
+    let folder = tempfile::tempdir().unwrap();
+    let arguments = ["fuzz", "--seeds", "2", "--profile", "calm", "--json", "--out", folder.path().to_str().unwrap()];
+    let [first, resumed] = [(); 2].map(|()| json(&arguments, 0));
+    assert_eq!(first["simulated_ms"], resumed["simulated_ms"]);
+    assert!(first["wall_ms"].as_u64() <= resumed["wall_ms"].as_u64(), "{first} {resumed}");
+}
+
+#[test]
 fn a_campaign_that_ends_early_reports_the_remaining_seeds() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();

@@ -18,6 +18,8 @@ use crate::workers::Response;
 
 /// A short campaign misses hundreds of coverage points, and their list would push its failures off the screen.
 const UNREACHED_LISTED_MAX: usize = 50;
+/// The same for the invariants that no run has exercised.
+const UNKNOWN_LISTED_MAX: usize = 10;
 
 /// The reduced scenario, in the folder of its failure.
 const FILE: &str = "/scenario.toml";
@@ -257,12 +259,16 @@ impl Findings {
         } else {
             text.push_str("          --json lists those that no run reached\n");
         }
-        for promise in self.unknown.iter().flatten() {
-            text.push_str(&format!("no run exercised the invariant: {}\n", reports::title(promise)));
+        let unknown: Vec<&str> = self.unknown.iter().flatten().map(|promise| reports::title(promise)).collect();
+        match unknown.len() {
+            0..=UNKNOWN_LISTED_MAX => {
+                text.extend(unknown.iter().map(|title| format!("no run exercised the invariant: {title}\n")));
+            }
+            count => text.push_str(&format!("untested  {count} invariants, which --json lists under `unknown`\n")),
         }
-        text.push_str("excuses   and the runs in which each applied (docs/fault-model.md)\n");
-        for (excuse, runs) in self.excuse_counts() {
-            text.push_str(&format!("{runs:>9} {excuse}\n"));
+        if !self.excuses.is_empty() {
+            text.push_str("excuses   and the runs in which each applied (docs/fault-model.md)\n");
+            text.extend(self.excuses.iter().map(|(excuse, runs)| format!("{runs:>9} {excuse}\n")));
         }
         text
     }

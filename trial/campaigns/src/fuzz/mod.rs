@@ -110,6 +110,8 @@ pub struct Fuzz<'a> {
     state: Mutex<State>,
     mirror: Option<Mutex<Mirror>>,
     began: Instant,
+    /// The wall time of the earlier commands that this one resumes.
+    earlier_wall: Duration,
     error: Mutex<Option<miette::Report>>,
 }
 
@@ -135,6 +137,7 @@ impl<'a> Fuzz<'a> {
         Ok(Fuzz {
             plan,
             began,
+            earlier_wall: before.wall,
             seeds: Mutex::new(seeds),
             deadline: settings.time.and_then(|time| began.checked_add(time)),
             reducing: Mutex::new(if settings.no_shrink { BTreeMap::new() } else { before.reducing }),
@@ -208,7 +211,7 @@ impl<'a> Fuzz<'a> {
         if !spans.is_empty() {
             findings.left = vec![NotRun { plan: self.plan, folder: None, spans, why: end.why() }];
         }
-        print(&findings, wall);
+        print(&findings, self.earlier_wall + wall);
         self.state.lock().end(end, wall)?;
         self.mirror.as_ref().map_or(Ok(()), |mirror| mirror.lock().upload())
     }

@@ -100,6 +100,8 @@ pub(crate) struct Resumed {
     /// Failures that are still to be shrunk, by their seeds.
     pub(crate) reducing: BTreeMap<Reason, u64>,
     pub(crate) findings: Findings,
+    /// The time that it took to get these findings.
+    pub(crate) wall: Duration,
 }
 
 /// The file, open for appending.
@@ -307,5 +309,5 @@ fn before(path: &Path, header: &Header) -> miette::Result<Resumed> {
     if saved.header.program != header.program {
         return Ok(Resumed { again: findings.failed, ..Resumed::default() });
     }
-    Ok(Resumed { again: BTreeSet::new(), reducing: saved.reducing, findings })
+    Ok(Resumed { again: BTreeSet::new(), reducing: saved.reducing, findings, wall: saved.wall })
 }
