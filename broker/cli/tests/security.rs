@@ -67,6 +67,8 @@ fn a_secured_cluster_serves_a_user_only_what_the_acls_allow() {
     let said = refused(run(&["topic", "list", "--bootstrap", &format!("localhost:{port}")]), 1);
     assert!(said.contains("--command-config"), "{said}");
     refused(call("alice", "acl add --allow alice --operation All --cluster", ""), 1);
+    let diagnosis = String::from_utf8(call("alice", "doctor", "").stdout).unwrap();
+    assert!(diagnosis.contains("may not describe the cluster") && !diagnosis.contains("no-controller"), "{diagnosis}");
 
     admin("acl add --allow alice --operation Read --topic ord --prefix");
     soon(0, || call("alice", "consume orders", ""));

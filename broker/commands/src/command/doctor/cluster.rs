@@ -23,6 +23,8 @@ pub(super) struct Facts {
     view: Option<NodeInfo>,
     /// None if no active controller responds.
     quorum: Option<QuorumInfo>,
+    /// The user may not describe the cluster, so a missing fact proves nothing.
+    is_denied: bool,
     topics: SortedMap<String, Topic>,
     moves: Vec<Progress>,
     /// The replication rates that are set for the whole cluster.
@@ -81,12 +83,17 @@ fn shows_brokers(view: &NodeInfo) -> bool {
 
 pub(super) fn check(facts: &Facts) -> Report {
     let Some(view) = &facts.view else {
-        let fix =
-            "start the nodes, or correct --bootstrap. To check a stopped node, use --config FILE or --data DIRECTORY";
+        let fix = "start the nodes, or correct --bootstrap, and for a secured cluster --command-config. To check a \
+             stopped node, use --config FILE or --data DIRECTORY";
         let finding = Finding::critical("unreachable-cluster", "no node responds", fix);
         let errors = facts.responses.iter().filter_map(|(at, node)| Some(format!("{at}: {}", node.as_ref().err()?)));
         return Report::new(joined(&facts.bootstrap), finding.about(errors).into_iter().collect());
     };
+    if facts.is_denied {
+        let problem = "this user may not describe the cluster, so nothing was checked";
+        let fix = "give --command-config the settings of a super user";
+        return Report::new(joined(&facts.bootstrap), vec![Finding::critical("unreachable-cluster", problem, fix)]);
+    }
     let mut findings = quorum::check(facts, view);
     findings.extend(nodes::check(facts, view));
     findings.extend(partitions::check(facts));

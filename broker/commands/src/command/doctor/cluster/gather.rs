@@ -8,6 +8,7 @@ use host::real::RealHost;
 use host::{Host, timeout};
 use model::sorted::SortedMap;
 use model::{BrokerId, Endpoint};
+use protocol::ErrorCode;
 use server::TRANSACTIONS_TOPIC;
 
 use super::{Facts, Progress, Topic};
@@ -84,7 +85,9 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     facts.view = Some(view);
 
     let admin = Admin::new(host.clone(), ClientConfig { bootstrap: vec![at], ..config });
-    facts.quorum = admin.describe_quorum().await.ok();
+    let quorum = admin.describe_quorum().await;
+    facts.is_denied = matches!(quorum, Err(ClientError::Refused { code: ErrorCode::ClusterAuthorizationFailed, .. }));
+    facts.quorum = quorum.ok();
     if facts.quorum.is_none() {
         facts
             .unchecked
