@@ -581,7 +581,7 @@ impl Watch {
             (Some(why), _) => (Outcome::Broken, why),
             (None, Some(text)) => (Outcome::Allowed, text),
             (None, None) if invariant.judged() == 0 => (Outcome::Unknown, "no evidence in this run".into()),
-            (None, None) => (Outcome::Kept, format!("{} trace events", invariant.judged())),
+            (None, None) => (Outcome::Kept, model::text::counted(invariant.judged(), "trace event")),
         };
         Verdict { promise: invariant.name(), outcome, detail, at: violation.map(|violation| violation.at) }
     }

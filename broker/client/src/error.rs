@@ -39,7 +39,7 @@ pub enum ClientError {
 }
 
 fn reason(message: &Option<String>) -> String {
-    message.as_ref().map_or(String::new(), |message| format!(": {message}"))
+    message.as_ref().filter(|message| !message.is_empty()).map_or(String::new(), |message| format!(": {message}"))
 }
 
 impl ClientError {

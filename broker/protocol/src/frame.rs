@@ -12,7 +12,7 @@ const LENGTH_SIZE: usize = 4;
 pub enum FrameError {
     #[error("a frame claims {0} bytes")]
     Negative(i32),
-    #[error("a frame claims {claimed} bytes, more than the {max} that are taken")]
+    #[error("a frame claims {claimed} bytes, and the limit is {max}")]
     TooLarge { claimed: usize, max: usize },
 }
 

@@ -41,7 +41,8 @@ fn partitions_survive_a_metadata_disk_that_is_unmounted_abandoned_and_remounted(
 
     remove_dir_all(nodes.path("first")).unwrap();
     rename(nodes.path("unmounted"), nodes.path("first")).unwrap();
-    offline(&format!("set-aside restore {entry}"), &config);
+    // Another spelling of the path names the same entry.
+    offline(&format!("set-aside restore {entry}/."), &config);
     let _node = serve(&config);
     assert_eq!(printed(nodes.call(&format!("consume orders --partition {partition}"))), "one\ntwo\n");
 }

@@ -188,7 +188,6 @@ fn print_each(before: &str, acls: &[Acl]) -> Result<(), Failure> {
     super::print(&acls.iter().map(|acl| format!("{before}{acl}\n")).collect::<String>())
 }
 
-/// Decides with the broker's own authorizer, over the cluster's ACLs and the settings of its first broker.
 /// An address as the broker sees it: an IPv4 client has no IPv6 address.
 fn client_address(text: &str) -> Result<String, String> {
     match text.parse::<std::net::IpAddr>().map(|address| address.to_canonical()) {
@@ -198,8 +197,9 @@ fn client_address(text: &str) -> Result<String, String> {
     }
 }
 
+/// Decides with the broker's own authorizer, over the cluster's ACLs and the settings of its first broker.
 async fn explain(admin: &Admin<RealHost>, action: Action<'_>) -> Result<(), Failure> {
-    let Action { principal, operation, resource, name, .. } = action;
+    let Action { principal, host, operation, resource, name } = action;
     let applying = admin.describe_acls(&applying_to(Some((resource, name.into())))).await.map_err(refused)?;
     let mut acls = Acls::default();
     applying.iter().for_each(|acl| _ = acls.insert(acl.clone()));
@@ -216,6 +216,9 @@ async fn explain(admin: &Admin<RealHost>, action: Action<'_>) -> Result<(), Fail
     if !applying.is_empty() {
         super::print("The ACLs of this resource:\n")?;
         print_each("  ", &applying)?;
+    }
+    if host == Acl::WILDCARD && applying.iter().any(|acl| acl.host != Acl::WILDCARD) {
+        super::print("Those for certain hosts were not considered: add --host with the client's address.\n")?;
     }
     if verdict.is_allowed() { Ok(()) } else { Err(Failure { message: "denied".into(), code: 1 }) }
 }

@@ -69,17 +69,30 @@ impl SetAside {
                 super::print(&if json { format!("{}\n", to_json(&entries)) } else { to_text(&entries) })
             }
             What::Restore { entry, procedure } => procedure.run(
-                |config, host, mode| async move { offline::restore_set_aside(&config, &host, &entry, mode).await },
+                |config, host, mode| async move {
+                    let entry = as_listed(entry, &offline::set_aside(&config, &host).await?);
+                    offline::restore_set_aside(&config, &host, &entry, mode).await
+                },
                 "start the node.",
             ),
             What::Replay(replay) => replay.run(),
             What::Dismiss { entries, node, .. } => {
-                let entries =
-                    node.run(|config, host| async move { offline::dismiss(&config, &host, &entries).await })?;
+                let entries = node.run(|config, host| async move {
+                    let listed = offline::set_aside(&config, &host).await?;
+                    let entries: Vec<String> = entries.into_iter().map(|path| as_listed(path, &listed)).collect();
+                    offline::dismiss(&config, &host, &entries).await
+                })?;
                 super::print(&entries.iter().map(|entry| format!("dismissed {}\n", entry.path)).collect::<String>())
             }
         }
     }
+}
+
+/// The user's path may be relative where `log.dirs` is absolute, or the other way round.
+fn as_listed(path: String, entries: &[offline::SetAside]) -> String {
+    let Ok(wanted) = std::fs::canonicalize(&path) else { return path };
+    let is_wanted = |entry: &&offline::SetAside| std::fs::canonicalize(&entry.path).is_ok_and(|own| own == wanted);
+    entries.iter().find(is_wanted).map_or(path, |entry| entry.path.clone())
 }
 
 fn to_json(entries: &[(bool, offline::SetAside)]) -> Value {

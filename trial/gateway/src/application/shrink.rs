@@ -113,8 +113,8 @@ impl Search<'_> {
         }
         self.owed = self.owed.saturating_sub(1);
         (self.runner.say)(Message::Progress(&format!(
-            "shrinking: trying {} of the {} faults",
-            faults.len(),
+            "shrinking: trying a run with {} instead of {}",
+            model::text::counted(faults.len(), "fault"),
             self.best.as_ref().unwrap_or(self.failed).faults.len()
         )));
         let has_simulated_time = self.failed.simulated_time.is_some();
