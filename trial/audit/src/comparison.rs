@@ -276,7 +276,7 @@ impl Baseline {
 
     /// JSON objects get their fields sorted, and lose the ignored ones.
     fn normalized(&self, value: &Bytes) -> String {
-        let Ok(mut json @ (Value::Object(_) | Value::Array(_))) = serde_json::from_slice(value) else {
+        let Some(mut json @ (Value::Object(_) | Value::Array(_))) = crate::exact_json::parse(value) else {
             return as_text(value);
         };
         self.ignored.iter().for_each(|path| _ = remove(&mut json, path));

@@ -78,7 +78,7 @@ impl Id {
                 record.headers.iter().rfind(|header| header.key == *name)?.value.clone()
             }
             Id::Part(Matching::Field(path)) => {
-                let value: serde_json::Value = serde_json::from_slice(record.value.as_ref()?).ok()?;
+                let value = crate::exact_json::parse(record.value.as_ref()?)?;
                 let field = path.split('.').try_fold(&value, |object, name| object.get(name))?;
                 Some(field.as_str().map_or_else(|| field.to_string(), str::to_owned).into())
             }

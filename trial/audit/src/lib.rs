@@ -35,6 +35,7 @@ mod checks;
 mod comparison;
 mod cycle;
 mod decoding;
+mod exact_json;
 mod expectation;
 mod external;
 mod findings;

@@ -64,6 +64,22 @@ fn records_are_matched_by_any_of_their_parts_and_in_both_directions() {
 }
 
 #[test]
+fn numbers_that_differ_beyond_the_precision_of_a_double_are_different() {
+    let orders = [r#"x={"id":18446744073709551616}"#, r#"x={"id":18446744073709551617}"#];
+    let findings = |invoices| billing(&orders, invoices).findings(&["orders -> invoices: exactly-once by field id"]);
+    assert_eq!(findings(&orders), NONE);
+    let doubled = [orders[0]; 2];
+    assert!(!findings(&doubled).is_empty());
+
+    let is_same = |reference, invoice| {
+        let (traffic, logs) = billing(&["a"], &[invoice]).end();
+        audit::Audit::with_checks(traffic, Some(&logs), &with_baseline("invoices", &[reference])).has_passed()
+    };
+    assert!(is_same(r#"a={"sums":[1.50]}"#, r#"a={"sums":[15e-1]}"#));
+    assert!(!is_same(r#"a={"sums":[0.100000000000000000001]}"#, r#"a={"sums":[0.100000000000000000002]}"#));
+}
+
+#[test]
 fn keys_that_cannot_tell_records_apart_do_not_pass_as_at_least_once() {
     let judge = |pipeline| billing(&["x=1", "x=2"], &["x=1", "x=1"]).judge(&[pipeline]).0;
     assert!(
