@@ -66,6 +66,7 @@ def test_a_correct_service_survives_every_fault_of_a_dependency_that_the_test_st
         assert any(words in fault for fault in result["faults"]), words
     assert not any("store" in line for line in result["untested"])
     assert any("36 seconds before a kill" in line for line in result["untested"])
+    assert any("first commit" in line for line in result["untested"])
 
 
 @pytest.mark.parametrize(

@@ -129,7 +129,7 @@ impl Run {
         json["cluster"] = json!(judged.finished.run.disappointments());
         json["inexact"] = json!(application.inexact);
         let untested =
-            audit.map(|audit| untested(plan, &audit.traffic, &application.bypassed_services)).unwrap_or_default();
+            audit.map(|audit| untested(plan, seed, &audit.traffic, &application.bypassed_services)).unwrap_or_default();
         json["untested"] = json!(untested);
         let ports: Vec<_> = venue.ports().iter().map(u16::to_string).collect();
         let mut exact = vec![

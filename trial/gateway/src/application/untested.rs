@@ -11,13 +11,14 @@ use crate::serve::edges::{Edge, Role};
 use crate::serve::{FaultProfile, Plan};
 
 /// `bypassed` are the services that the application has reached without passing the gateway.
-pub(super) fn untested(plan: &Plan, traffic: &Traffic, bypassed: &BTreeSet<String>) -> Vec<String> {
+pub(super) fn untested(plan: &Plan, seed: u64, traffic: &Traffic, bypassed: &BTreeSet<String>) -> Vec<String> {
     let Some(test) = &plan.test else { return Vec::new() };
     let has_group = !traffic.reading_groups().is_empty();
     let has_aborts = plan.feed_contents.values().any(|contents| contents.has_aborts);
     let has_topic_feed = test.feeds.iter().any(|feed| plan.source(&feed.topic).is_none());
     let is_odd = |name: &Arc<str>| audit::topic_name(name).is_err();
     let has_odd_name = traffic.reading_groups().iter().chain(traffic.transactional_ids()).any(is_odd);
+    let has_kills = matches!(test.profile, FaultProfile::Standard | FaultProfile::Application);
     let pipelines = &plan.checks.pipelines;
     let is_held =
         |time: &str| traffic.faults.iter().any(|one| one.words.starts_with("hold") && one.words.contains(time));
@@ -25,6 +26,15 @@ pub(super) fn untested(plan: &Plan, traffic: &Traffic, bypassed: &BTreeSet<Strin
         (
             test.faults.is_empty() && is_held(", then kill") && !is_held(" for 36s"),
             "a wait of 36 seconds before a kill, which exposes an ignored timeout (--seeds 3)",
+        ),
+        (
+            test.faults.is_empty()
+                && has_kills
+                && has_group
+                && has_topic_feed
+                && !plan.is_batch
+                && !seed.is_multiple_of(2),
+            "a kill before the group's first commit, which exposes auto.offset.reset=latest (--seeds 2)",
         ),
         (
             plan.checks.is_empty() && !traffic.fetched().is_empty(),
