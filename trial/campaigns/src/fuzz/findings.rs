@@ -33,6 +33,8 @@ pub struct Findings {
     pub(crate) reached: BTreeSet<String>,
     /// In how many runs each excuse applied.
     excuses: BTreeMap<Excuse, u64>,
+    /// How many seeds earlier commands have run in the same folder.
+    pub(crate) resumed: usize,
     /// What other commands reached.
     pub(crate) reached_elsewhere: BTreeSet<String>,
     /// The invariants that no run exercised. None before the first run.
@@ -245,6 +247,9 @@ impl Findings {
         });
         for left in &self.left {
             text.push_str(&format!("not run   {left}\n"));
+        }
+        if 0 < self.resumed {
+            text.push_str(&format!("resumed   this includes {} of earlier commands\n", counted(self.resumed, "seed")));
         }
         let (ran, failed, time) = (counted(self.ran.len(), "seed"), self.failed.len(), hours(self.simulated));
         let clock = if self.is_real { "on real clusters" } else { "simulated" };

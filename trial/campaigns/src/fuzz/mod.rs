@@ -130,6 +130,7 @@ impl<'a> Fuzz<'a> {
         // Report a store that rejects uploads now, and not at the end.
         mirror.as_mut().map_or(Ok(()), Mirror::upload)?;
         before.findings.reached_elsewhere = reached_elsewhere;
+        before.findings.resumed = before.findings.ran.len();
         before.findings.is_real = settings.real.is_some();
         // Another point may have been looked for.
         before.findings.reaching.clear();
