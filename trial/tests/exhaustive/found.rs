@@ -664,3 +664,8 @@ fn a_paused_leader_may_ask_to_expire_uploads_that_were_discarded() {
 fn a_producer_may_start_over_at_a_replica_that_was_reset_to_its_own_end() {
     assert_passes(include_str!("found/producer-starts-over-after-a-reset-at-the-log-end.toml"));
 }
+
+#[test]
+fn the_copy_of_a_move_that_failed_during_its_switch_is_not_the_log() {
+    assert_passes(include_str!("found/destination-of-a-move-fails-during-the-switch.toml"));
+}

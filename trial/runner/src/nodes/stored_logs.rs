@@ -8,6 +8,7 @@ use sim::NodeIndex;
 use storage::checkpoint::read_file;
 use storage::stocktaking::{Flaw, Stock, take_stock};
 
+use super::log_files::COPY_MARKER;
 use crate::nodes::Nodes;
 
 /// The suffix of a log's directory once it is marked for deletion.
@@ -35,12 +36,20 @@ pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>)
     let servers = (0..nodes.roles().len()).filter(|&member| !nodes.roles()[member].is_client());
     for member in servers.filter(|&member| nodes.is_up(member)) {
         let disk = nodes.node(member).disk().look();
-        for root in nodes.log_dirs(member) {
-            let names = disk.list(&root).unwrap_or_default();
+        let roots = nodes.log_dirs(member);
+        let is_marked = |root: &str, name: &str| {
+            Some(disk.list(&format!("{root}/{name}")).ok()?.iter().any(|file| file == COPY_MARKER))
+        };
+        // If the destination of a move fails during the switch, the copy keeps the log's name until the next start.
+        let is_abandoned_copy = |root: &str, name: &str| {
+            is_marked(root, name) == Some(true) && roots.iter().any(|other| is_marked(other, name) == Some(false))
+        };
+        for root in &roots {
+            let names = disk.list(root).unwrap_or_default();
             for name in names.iter().filter(|name| name.ends_with(DELETE_SUFFIX)) {
                 record_directory(nodes, member, &format!("{root}/{name}"), None, None);
             }
-            for name in names.iter().filter(|name| is_of_log(name)) {
+            for name in names.iter().filter(|name| is_of_log(name) && !is_abandoned_copy(root, name)) {
                 let directory = format!("{root}/{name}");
                 let owner = owner(&disk, &directory);
                 // An unreadable log is the result of a fault, not of a broker's bug.
