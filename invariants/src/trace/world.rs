@@ -298,6 +298,20 @@ impl World {
         state.let_go.contains(node) || state.discarded.contains(node) && !is_counted_on()
     }
 
+    /// The logs that `broker` has removed since `leader` was elected, if that leader has been deposed. It may still
+    /// count on them, even if the broker has been given a new, shorter replica.
+    pub(crate) fn logs_removed_behind(
+        &self,
+        leader: &Replica,
+        partition: PartitionId,
+        broker: BrokerId,
+    ) -> impl Iterator<Item = &partition::RemovedLog> {
+        let is_deposed = |state: &&Partition| leader.leading < state.newest().map(|newest| newest.leader_epoch);
+        let logs = self.partition(partition).filter(is_deposed).into_iter().flat_map(|state| &state.removed_logs);
+        let (node, elected_at) = (self.node_of(broker), leader.role_changed_at);
+        logs.filter(move |log| Some(log.node) == node && elected_at <= log.at)
+    }
+
     /// The replica that leads this epoch, if known.
     pub(crate) fn leader_of(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<(NodeId, &Replica)> {
         self.replicas(partition).find(|(_, replica)| replica.leading == Some(epoch))

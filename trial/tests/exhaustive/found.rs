@@ -669,3 +669,8 @@ fn a_producer_may_start_over_at_a_replica_that_was_reset_to_its_own_end() {
 fn the_copy_of_a_move_that_failed_during_its_switch_is_not_the_log() {
     assert_passes(include_str!("found/destination-of-a-move-fails-during-the-switch.toml"));
 }
+
+#[test]
+fn a_deposed_leader_may_count_what_a_follower_had_before_it_was_removed() {
+    assert_passes(include_str!("found/follower-of-a-deposed-leader-is-removed-and-added-again.toml"));
+}

@@ -86,6 +86,7 @@ impl AcksAreHonest {
             // rollback, before the leader learns that it has left.
             let has_left = || {
                 world.has_let_go(partition, broker)
+                    || world.logs_removed_behind(replica, partition, broker).any(|log| end <= log.synced)
                     || end <= follower.synced_max && is_repeated_since_restart(broker)
                     || world.node_of(broker).is_some_and(|node| world.excuses_lost_copy(node, partition, end))
                     || !replica.in_sync.contains(&broker) && is_brought_back()

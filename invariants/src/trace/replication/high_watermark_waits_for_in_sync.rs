@@ -40,7 +40,11 @@ impl HighWatermarkWaitsForInSync {
         for &broker in &replica.in_sync_at_most {
             let reached = world.replica_of(partition, broker).map_or(Offset::ZERO, |replica| replica.reached);
             // A removed replica may delete its log before the leader learns of the removal.
-            if world.knows_broker(broker) && reached < to && !world.has_let_go(partition, broker) {
+            let is_removed = || {
+                world.has_let_go(partition, broker)
+                    || world.logs_removed_behind(replica, partition, broker).any(|log| to <= log.reached)
+            };
+            if world.knows_broker(broker) && reached < to && !is_removed() {
                 return Err(format!(
                     "{partition}: leader {name} moves the high watermark to {to}, but the log of in-sync broker \
                      {broker} ends at {reached}"

@@ -202,8 +202,9 @@ impl World {
                 self.troubled.remove(&(partition, node));
                 let known = self.known_mut(partition);
                 known.partition.let_go.insert(node);
-                if let Some(replica) = known.replicas.get_mut(node.0) {
-                    *replica = None;
+                if let Some(replica) = known.replicas.get_mut(node.0).and_then(Option::take) {
+                    let (at, reached, synced) = (entry.time, replica.reached, replica.synced_max);
+                    known.partition.removed_logs.push(super::partition::RemovedLog { node, at, reached, synced });
                 }
             }
             Event::ReplicaSetAside { partition: PartitionId::METADATA } => {

@@ -16,6 +16,8 @@ pub(crate) struct Partition {
     pub(super) remote: Option<Remote>,
     /// Nodes that removed their replica because it was no longer assigned.
     pub(super) let_go: SortedSet<NodeId>,
+    /// The logs that they removed, also if they have a replica again.
+    pub(super) removed_logs: Vec<RemovedLog>,
     /// Nodes that discarded a damaged log.
     pub(super) discarded: SortedSet<NodeId>,
     pub(crate) canonical: Shadow,
@@ -63,6 +65,15 @@ pub(crate) struct InSyncState {
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) partition_epoch: PartitionEpoch,
     pub(crate) members: SortedSet<BrokerId>,
+}
+
+/// How far a replica had got when its broker removed it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RemovedLog {
+    pub(super) node: NodeId,
+    pub(super) at: Time,
+    pub(crate) reached: Offset,
+    pub(crate) synced: Offset,
 }
 
 /// A truncation.
