@@ -674,3 +674,8 @@ fn the_copy_of_a_move_that_failed_during_its_switch_is_not_the_log() {
 fn a_deposed_leader_may_count_what_a_follower_had_before_it_was_removed() {
     assert_passes(include_str!("found/follower-of-a-deposed-leader-is-removed-and-added-again.toml"));
 }
+
+#[test]
+fn a_fetch_at_a_repaired_gap_may_be_empty_while_the_object_store_is_read() {
+    assert_passes(include_str!("found/fetch-at-a-repaired-gap-waits-for-the-object-store.toml"));
+}

@@ -29,8 +29,12 @@ impl Exchange<'_> {
         };
         let Some(last) = fetched.batches.last() else {
             self.judge_wait(fetched)?;
-            // A read from the object store takes longer than the probe lets a fetch wait.
-            let has_records = self.replica.start <= offset && self.has_records(offset, readable_min);
+            // A read from the object store takes longer than the probe lets a fetch wait. The broker also reads there
+            // what a repair has emptied in its own log.
+            let is_uploaded = self.world.remote_log(self.request.partition).is_some_and(|remote| offset < remote.end);
+            let is_emptied = self.replica.log.holding(offset).is_some_and(|batch| batch.is_compacted());
+            let is_remote = offset < self.replica.start || is_uploaded && is_emptied;
+            let has_records = !is_remote && self.has_records(offset, readable_min);
             return if has_records { Err(format!("the records below {readable_min} are missing")) } else { Ok(()) };
         };
         if readable_max < last.end {
